@@ -1,5 +1,5 @@
-/* The pages of the client port, as etcd has them. With users on, only /version and the probes need
- * no login, as on the http port. */
+/* The pages of the client port, as etcd has them. With users on, only /metrics and the reason of a
+ * failed health check need a login. */
 #include "common/text/json_write.h"
 #include "server/api/etcd/gateway.h"
 #include "server/api/etcd/metrics.h"
@@ -71,13 +71,14 @@ static void serve_health(struct kv_exchange *exchange)
     const char *why = ((struct kv_gateway *)exchange)->is_serializable && reads_alone(status)
                           ? ""
                           : kv_page_unhealthy(status);
+    const bool is_stranger = kv_login_of(exchange->conn)->is_stranger;
     struct kv_buf page;
     struct kv_json_writer writer = {.to = &page};
 
     kv_buf_init(&page, KV_HTTP_PAGE_BYTES_MAX);
     kv_json_begin_object(&writer, NULL);
     kv_json_put_string(&writer, "health", *why ? "false" : "true");
-    kv_json_put_string(&writer, "reason", why);
+    kv_json_put_string(&writer, "reason", *why && is_stranger ? "not ready" : why);
     kv_json_end_object(&writer);
     answer_page(exchange, *why ? 503 : 200, KV_HTTP_TYPE_JSON, &page, writer.status);
 }
@@ -200,18 +201,19 @@ bool kv_gateway_serve_page(struct kv_gateway *exchange, const struct kv_http_req
     static const struct page {
         const char *path;
         void (*serve)(struct kv_exchange *exchange);
-        bool is_open;
+        enum { OPEN, LOGIN_OPTIONAL, LOGIN_REQUIRED } access;
     } pages[] = {
         /* Clients ask for the version before they know where to log in. */
-        {"/version", serve_version, true},
-        {"/livez", serve_livez, true},
-        {"/readyz", serve_readyz, true},
-        {"/health", serve_health, false},
-        {"/metrics", serve_metrics, false},
+        {"/version", serve_version, OPEN},
+        {"/livez", serve_livez, OPEN},
+        {"/readyz", serve_readyz, OPEN},
+        {"/health", serve_health, LOGIN_OPTIONAL},
+        {"/metrics", serve_metrics, LOGIN_REQUIRED},
     };
     struct kv_conn *conn = exchange->base.conn;
     const struct page *page = NULL;
     struct kv_error error;
+    bool is_open;
 
     for (size_t i = 0; i < sizeof pages / sizeof pages[0] && !page; i++) {
         page = kv_slice_equal(head->path, kv_slice_str(pages[i].path)) ? &pages[i] : NULL;
@@ -219,6 +221,8 @@ bool kv_gateway_serve_page(struct kv_gateway *exchange, const struct kv_http_req
     if (!page) {
         return false;
     }
+    is_open =
+        page->access == OPEN || (page->access == LOGIN_OPTIONAL && head->authorization.size == 0);
     exchange->base.serve = page->serve;
     exchange->is_serializable =
         kv_slice_equal(kv_http_parameter(head->query, "serializable"), kv_slice_str("true"));
@@ -227,7 +231,7 @@ bool kv_gateway_serve_page(struct kv_gateway *exchange, const struct kv_http_req
     if (!kv_slice_equal(head->method, kv_slice_str("GET")) &&
         !kv_slice_equal(head->method, kv_slice_str("HEAD"))) {
         kv_exchange_answer_text(&exchange->base, 405, "Allow: GET, HEAD\r\n", "Method Not Allowed");
-    } else if ((page->is_open && !conn->is_outside) || !kv_login_of(conn)->is_stranger) {
+    } else if ((is_open && !conn->is_outside) || !kv_login_of(conn)->is_stranger) {
         /* Where no login is needed, the field Authorization may be meant for a proxy. */
         page->serve(&exchange->base);
     } else if (kv_exchange_log_in(&exchange->base, head->authorization, true, &error) != 0) {

@@ -375,11 +375,23 @@ def test_only_the_version_and_the_probes_need_no_login(guarded):
         for path in "/health", "/metrics":
             for login in guarded.token, f"Bearer {guarded.token}", basic("root", ROOT_PASSWORD):
                 assert gateway.get(path, authorization=login).code == 200
-                assert gateway.get(path).code == 401
+                assert gateway.get(path).code == (200 if path == "/health" else 401)
+        assert gateway.get("/health").body == {"health": "true", "reason": ""}
         assert gateway.get("/metrics", authorization="Basic !").code == 401
         assert gateway.get("/metrics", authorization=guarded.token).code == 200
         assert gateway.ask("/v3/kv/range", {"key": b64("ann/a")}).code == 400
         assert [gateway.get(path).code for path in ("/version", "/livez", "/readyz")] == [200] * 3
+
+
+def test_the_reason_of_bad_health_needs_a_login(tmp_path):
+    with cluster_with_users(tmp_path, 2) as cluster, cluster.nodes[1].connect(Gateway) as gateway:
+        login = {"name": "root", "password": ROOT_PASSWORD.decode()}
+        token = gateway.call("auth/authenticate", login)["token"]
+        cluster.nodes[2].kill()
+        wait_until(lambda: gateway.get("/health").code == 503, "the node lacks a majority")
+        assert gateway.get("/health").body == {"health": "false", "reason": "not ready"}
+        assert "leader" in gateway.get("/health", authorization=token).body["reason"]
+        assert gateway.get("/health?serializable=true").code == 200
 
 
 def test_a_stranger_cannot_make_the_node_hold_a_body(guarded):

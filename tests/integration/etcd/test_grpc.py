@@ -435,7 +435,7 @@ def test_a_page_does_not_take_the_login_of_its_connection(secure):
     with secure.node.connect(Http2) as client:
         # These calls hold more than a connection without a login may.
         streams = client.begin_many(2000, "Put", fields=token)
-        assert client.end_of(client.begin("/health", b"", page)).fields[":status"] == "401"
+        assert client.end_of(client.begin("/metrics", b"", page)).fields[":status"] == "401"
         client.send(data(streams[0], request("Put", key=b"proxy/a"), h2.END_STREAM))
         assert client.status(streams[0]) == OK
 
