@@ -64,7 +64,9 @@ static void answer(struct kv_conn *conn, struct kv_net_answer *answer, struct kv
     if (!kv_conn_is_open(conn)) {
         return;
     }
-    if (answer->shared) {
+    if (request->owner && kv_frames_old_refuses(answer, bytes)) {
+        kv_conn_put(conn, 0); /* an ending connection waits for the last answer */
+    } else if (answer->shared) {
         kv_conn_put(conn, put_shared(conn, request->id, answer->shared));
     } else if (answer->large) {
         put_large(conn, kind, answer);

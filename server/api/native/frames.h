@@ -1,5 +1,5 @@
 /* kvd's own protocol: what frames.c, which has its table, shares with frames_request.c,
- * frames_large.c and frames_login.c. On the network thread. */
+ * frames_large.c, frames_login.c and frames_old.c. On the network thread. */
 #ifndef KV_NET_FRAMES_H
 #define KV_NET_FRAMES_H
 
@@ -15,6 +15,7 @@ struct kv_frames_conn {
     struct kv_conn conn; /* first */
     bool has_spoken;     /* a whole frame has come: no stranger */
     bool lz4;            /* the client takes compressed frames */
+    bool is_old;         /* by kv_frames_is_old() */
     bool told;           /* has had a goodbye; no second one */
     bool has_secret;     /* the frame that is being taken */
     struct kv_id_table requests;
@@ -86,5 +87,13 @@ int kv_frames_hello(struct kv_frames_conn *frames,
 bool kv_frames_screen(struct kv_frames_conn *frames,
                       struct kv_net_batch *batch,
                       struct kv_decoded_request *decoded);
+
+/* --- frames_old.c --- */
+/* Tells whether the client is kvctl or a library of a release without long strings. */
+bool kv_frames_is_old(const struct kv_decoded_hello *hello);
+/* Gives a submitted request an `owner` if its answers must pass kv_frames_old_refuses(). */
+void kv_frames_old_begin(struct kv_net_request *request, const Kv__Request *asked);
+/* True: the answer must not be sent, and an error has ended its request for the client. */
+bool kv_frames_old_refuses(const struct kv_net_answer *answer, struct kv_slice bytes);
 
 #endif

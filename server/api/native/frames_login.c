@@ -127,6 +127,7 @@ int kv_frames_hello(struct kv_frames_conn *frames, struct kv_slice body, struct 
     login = hello.has_login ? &hello.login : NULL;
     frames->has_secret = hello.has_login;
     frames->lz4 = hello.lz4;
+    frames->is_old = kv_frames_is_old(&hello);
     conn->greeted = true;
     if (!hello.routes) {
         kv_format(frames->name, sizeof frames->name, "%s", hello.client_name);

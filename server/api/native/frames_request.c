@@ -48,8 +48,12 @@ submit(struct kv_conn *conn, struct kv_net_batch *batch, struct kv_decoded_reque
     int status;
 
     if (decoded->cls == KV_COMMAND_SUBSCRIBE) {
-        return kv_net_subscription_submit(
+        status = kv_net_subscription_submit(
             conn, batch, decoded, decoded->request->id, requests, &request);
+        if (status == 0) {
+            kv_frames_old_begin(request, decoded->request);
+        }
+        return status;
     }
     request = kv_arena_alloc(&batch->arena, sizeof *request);
     if (request) {
@@ -64,6 +68,7 @@ submit(struct kv_conn *conn, struct kv_net_batch *batch, struct kv_decoded_reque
         kv_id_table_remove(requests, request->id);
     } else {
         kv_overload_begin(request);
+        kv_frames_old_begin(request, decoded->request);
     }
     return status;
 }
