@@ -1,6 +1,8 @@
 /* The cluster's machine version, after an upgrade of all its nodes. */
 #include "client/kvctl/admin/admin.h"
 #include "client/kvctl/admin/members.h"
+#include "common/limits.h"
+#include "common/math/min_max.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -94,6 +96,66 @@ static void print_result(struct kvctl *kvctl, const Kv__ClusterUpgradeResult *re
     }
 }
 
+static bool is_named(const struct kv_config_entry *entry, const char *name)
+{
+    return strcmp(entry->name, name) == 0;
+}
+
+/* Returns a setting's number in a new cluster with the same data limit. */
+static uint64_t new_value(const struct kv_config_list *list, const struct kv_config_entry *entry)
+{
+    if (is_named(entry, "data-limit") || is_named(entry, "epoch") ||
+        is_named(entry, "last-backup") || strcmp(entry->unit, "text") == 0) {
+        return entry->value; /* it has no fixed default */
+    }
+    for (size_t i = 0; is_named(entry, "history-bytes") && i < list->n_entries; i++) {
+        if (is_named(&list->entries[i], "data-limit")) {
+            const uint64_t share = list->entries[i].value / KV_HISTORY_DATA_SHARE;
+
+            return kv_min_u64(kv_max_u64(share, entry->default_value), entry->max);
+        }
+    }
+    return entry->default_value;
+}
+
+/* An upgrade keeps all settings, so the cluster may refuse what a new one accepts. */
+static void print_differing_settings(struct kvctl *kvctl)
+{
+    const struct kv_call_options options = kvctl_call_options(kvctl);
+    const char *heading = "kvctl cluster upgrade: these settings differ from a new cluster's; "
+                          "`kvctl config set NAME VALUE` changes one:\n";
+    struct kv_config_list list;
+    struct kv_error error;
+
+    fflush(kvctl->out);
+    if (kv_config_list(kvctl->client, &options, &list, &error) < 0) {
+        fprintf(kvctl->err, "kvctl cluster upgrade: cannot list the settings: %s\n", error.message);
+        return;
+    }
+    for (size_t i = 0; i < list.n_entries; i++) {
+        const struct kv_config_entry *entry = &list.entries[i];
+        const uint64_t value = new_value(&list, entry);
+
+        if (entry->value != value) {
+            fprintf(kvctl->err,
+                    "%s  %-16s %" PRIu64 " %s; new: %" PRIu64 "\n",
+                    heading,
+                    entry->name,
+                    entry->value,
+                    entry->unit,
+                    value);
+            heading = "";
+        } else if (is_named(entry, "cache-prefix") && entry->text.size == 0) {
+            fprintf(kvctl->err,
+                    "%s  %-16s empty; new: memcached/, if it serves Memcached\n",
+                    heading,
+                    entry->name);
+            heading = "";
+        }
+    }
+    kv_config_list_free(&list);
+}
+
 static int upgrade(struct kvctl *kvctl, const Kv__Request *request)
 {
     struct kv_call_options options = kvctl_call_options(kvctl);
@@ -119,6 +181,7 @@ static int upgrade(struct kvctl *kvctl, const Kv__Request *request)
                  reply->result_case == KV__REPLY__RESULT_UPGRADE_WITHOUT ? reply->upgrade_without
                                                                          : reply->cluster_upgrade);
     kv_reply_free(reply);
+    print_differing_settings(kvctl);
     return KVCTL_OK;
 }
 
