@@ -17,6 +17,7 @@ import pytest
 import released
 from kvcluster import (HELLO_REPLY, HOST, KVCTL, KVD, PATIENCE_S, REPLY, REQUEST, ROOT, STREAM_ITEM,
                        Cluster, kv)
+from shards import Shards
 
 sys.path += [str(released.FIXTURES / release.commit) for release in released.ALL]
 import conversation  # noqa: E402
@@ -24,15 +25,22 @@ import peers  # noqa: E402
 
 OPTIONS = ["--wal-segment-size=20MiB"]
 STREAMS = ("watch", "subscribe")
+# The first release has no other ports, no users and no backups.
+LATER = released.ALL[1:]
 
 
 def of(*releases):
-    return pytest.mark.parametrize("stored", releases, indirect=True, ids=released.name_of)
+    return pytest.mark.parametrize("release", releases, indirect=True, ids=released.name_of)
 
 
 @pytest.fixture(scope="module")
-def stored(request, tmp_path_factory):
-    return released.unpack(tmp_path_factory.mktemp("released"), request.param)
+def release(request):
+    return request.param
+
+
+@pytest.fixture(scope="module")
+def stored(release, tmp_path_factory):
+    return released.unpack(tmp_path_factory.mktemp("released"), release)
 
 
 @pytest.fixture(scope="module")
@@ -224,13 +232,13 @@ def check_conversation(node, path, user=None, allowed=()):
             assert now == was or question in allowed, f"{question}\nwas {was!r}\nis  {now!r}"
 
 
-@of(released.TENTH)
+@of(*LATER)
 @pytest.mark.parametrize("is_upgraded", [False, True], ids=["as-stored", "upgraded"])
-def test_each_port_answers_as_then(stored, tmp_path, is_upgraded):
+def test_each_port_answers_as_then(release, stored, tmp_path, is_upgraded):
     with cluster_on(tmp_path, stored / "one", options=conversation.OPTIONS) as cluster:
         node = cluster.nodes[1]
         status = node.ask_status()
-        assert status.active_machine_version == released.TENTH.machine_version
+        assert status.active_machine_version == release.machine_version
         assert "kvd_pops_waiting 2\n" in node.http("/metrics")[1]
         if is_upgraded:
             reply = node.client().call(cluster_upgrade=kv.ClusterUpgrade())
@@ -241,6 +249,29 @@ def test_each_port_answers_as_then(stored, tmp_path, is_upgraded):
 
 
 @of(released.TENTH)
+def test_the_upgrade_lists_the_settings_that_differ(stored, tmp_path):
+    with cluster_on(tmp_path, stored / "one", options=conversation.OPTIONS) as cluster:
+        done = cluster.kvctl("cluster", "upgrade")
+        assert done.returncode == 0 and done.stdout.count("\n") == 1
+        new = dict(re.findall(r"^  (\S+) .*; new: (\d+)$", done.stderr, re.MULTILINE))
+        assert {"key-limit", "value-limit", "work-limit", "ttl-max"} <= set(new)
+        with cluster.nodes[1].redis() as redis:
+            assert b"(setting ttl-max)" in redis.call("SET", "k", "v", "EX", 2147483647)
+            for setting in new.items():
+                assert cluster.kvctl("config", "set", *setting).returncode == 0
+            assert redis.call("SET", "k", "v", "EX", 2147483647) == b"+OK\r\n"
+        assert cluster.kvctl("cluster", "upgrade").stderr == ""
+
+
+@pytest.mark.cluster(nodes=1, fresh=True)
+def test_no_setting_of_a_new_cluster_differs(node):
+    assert node.kvctl("config", "set", "data-limit", "8GiB").returncode == 0
+    assert node.kvctl("cluster", "upgrade").stderr == ""
+    assert node.kvctl("config", "set", "cache-prefix", "").returncode == 0
+    assert "cache-prefix" in node.kvctl("cluster", "upgrade").stderr
+
+
+@of(*LATER)
 def test_changed_members_and_users(stored, tmp_path):
     """Node 4 has replaced node 3, and node 2 lacks the entry that turns users on."""
     with conversation.members(tmp_path) as cluster:
@@ -283,7 +314,7 @@ def exported(cluster):
     return keys_in(output_of(KVCTL, "-e", cluster.endpoints(), "export", "--lines"))
 
 
-@of(released.TENTH)
+@of(*LATER)
 def test_a_backup(stored, tmp_path):
     offline = output_of(KVD, "export", stored / "saved")
     assert keys_in(offline) == keys_in((stored / "offline.lines").read_text())
@@ -292,7 +323,7 @@ def test_a_backup(stored, tmp_path):
         check_conversation(cluster.nodes[1], stored / "restored.asked")
 
 
-@of(released.TENTH)
+@of(*LATER)
 @pytest.mark.parametrize("to", ["revision", "time", "end"])
 def test_a_copy_of_the_log(stored, tmp_path, to):
     """The backup `saved` was made at that revision and time, in the middle of the copy."""
@@ -303,11 +334,45 @@ def test_a_copy_of_the_log(stored, tmp_path, to):
         assert exported(cluster) == keys_in(was.read_text())
 
 
-@of(released.TENTH)
+@of(*LATER)
 def test_an_export(stored, tmp_path):
     with Cluster(tmp_path, nodes=1) as cluster:
         output_of(KVCTL, "-e", cluster.endpoints(), "import", "--lines", stored / "followed.lines")
         assert exported(cluster) == keys_in((stored / "imported.lines").read_text())
+
+
+# ---------------------------------------------------------------- shards
+
+
+def check_shards(home, stored):
+    """A backup set also has the lock of its own save. The last line of an export counts it."""
+    keys = [line for line in exported(home)[:-1] if not line["key"].startswith("home/shards/")]
+    assert keys == keys_in((stored / "shards.lines").read_text())[:-1]
+    check_conversation(home.nodes[1], stored / "shards.asked")
+
+
+@of(released.ELEVENTH)
+def test_two_shards(stored, tmp_path):
+    """Slots move before the activation of the new machine version, and back after it."""
+    shards = Shards(tmp_path, joined=False)
+    for number, shard in shards.items():
+        shutil.copytree(stored / f"shard{number}", shard.nodes[1].directory,
+                        copy_function=copy_sparse)
+    with shards:
+        shards.tell()  # the nodes had other ports
+        shards.move(range(12000, 16384), 1)
+        for shard in shards.values():
+            shard.must(cluster_upgrade=kv.ClusterUpgrade())
+        shards.move(range(12000, 16384), 2)
+        check_shards(shards[1], stored)
+
+
+@of(released.ELEVENTH)
+def test_a_backup_set(stored, tmp_path):
+    one, two = (conversation.restored(tmp_path / n, stored / "sets", "--shard", n) for n in "12")
+    with one, two:
+        output_of(KVCTL, "-e", one.endpoints(), "shard", "repair", one.endpoints(), two.endpoints())
+        check_shards(one, stored)
 
 
 # ---------------------------------------------------------------- peers

@@ -13,7 +13,7 @@ from google.protobuf.message import Message
 from kvcluster import KVD, PATIENCE_S, ROOT
 from node_package import NPM_INSTALL, TSC, TYPESCRIPT, copy_sources, run
 from pythoncase import PROJECT, kvd
-from released import TENTH
+from released import ELEVENTH, TENTH
 from typed_calls import CONSTANTS, JAVASCRIPT, PYTHON, camel_case, results_of
 
 from kvd.commands import DataCommands
@@ -119,14 +119,16 @@ def test_typescript_accepts_new_and_released_programs_and_refuses_mistakes(proje
                  "c.zsetRemoveRange('k', {})", "(await c.zsetRank('k', 'a')) + 1"]
     refused = "".join(f"// @ts-expect-error\n{mistake};\n" for mistake in mistakes)
     (project / "calls.mts").write_text(f"{PROGRAM}declare const any: any;\n{refused}")
-    guide = run(["git", "show", f"{TENTH.commit}:docs/guide/node.md"], ROOT)
-    old = run(["git", "show", f"{TENTH.commit}:client/node/lib/index.d.ts"], ROOT)
-    (project / "node_modules/kvd/client/node/lib/old.d.ts").write_text(old)
-    (project / "released.mts").write_text(
-        "".join(re.findall(r"```js\n(.*?)```", guide, re.S))
-        + "import type * as old from 'kvd/client/node/lib/old.js';\n"
-        + "const released: old.Client = client;\n")
-    run([*TSC, "--allowJs", "calls.mts", "released.mts"], project)
+    commits = TENTH.commit, ELEVENTH.commit
+    for commit in commits:
+        guide = run(["git", "show", f"{commit}:docs/guide/node.md"], ROOT)
+        old = run(["git", "show", f"{commit}:client/node/lib/index.d.ts"], ROOT)
+        (project / f"node_modules/kvd/client/node/lib/{commit}.d.ts").write_text(old)
+        (project / f"{commit}.mts").write_text(
+            "".join(re.findall(r"```js\n(.*?)```", guide, re.S))
+            + f"import type * as old from 'kvd/client/node/lib/{commit}.js';\n"
+            + "const released: old.Client = client;\n")
+    run([*TSC, "--allowJs", "calls.mts", *(f"{commit}.mts" for commit in commits)], project)
 
 
 def test_packed_readmes_have_no_links_to_files(project: Path) -> None:

@@ -27,6 +27,11 @@ static const struct recording recordings[] = {
     {"1e0d0cec/random", 10},
     {"1e0d0cec/one", 10},
     {"1e0d0cec/ports", 10},
+    {"7a33d8d1/random", 11},
+    {"7a33d8d1/one", 11},
+    {"7a33d8d1/ports", 11},
+    {"7a33d8d1/shard1", 11},
+    {"7a33d8d1/shard2", 11},
 };
 enum { N_RECORDINGS = sizeof recordings / sizeof recordings[0] };
 
