@@ -9,6 +9,7 @@ import pytest
 from kvcluster import HOST, KVCTL, KVD, PATIENCE_S, ROOT, kv
 
 pytestmark = pytest.mark.cluster(nodes=1)
+SAMPLES = re.findall(r"KVD_BACKUP_COPY='(.*)'", (ROOT / "deploy" / "backup.conf").read_text())
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -74,6 +75,23 @@ def test_it_saves_and_copies_each_time_and_checks_once_a_day(host, tmp_path):
     os.utime(host.backups / "checked", (0, 0))
     assert host.run(**variables).returncode == 0
     assert host.checks.read_text() == "checked\n" * 2
+
+
+@pytest.mark.parametrize("sample", SAMPLES, ids=lambda sample: sample.split()[0])
+def test_a_sample_keeps_the_copies_that_this_host_lacks(host, tmp_path, sample):
+    """As after a reinstallation. The backup sets of shards are folders, and must stay apart."""
+    copies = tmp_path / "copies"
+    former, manifests = "main-1-20260101T000000Z.snap", ["first/manifest", "second/manifest"]
+    for path in copies / former, *(host.backups / name for name in manifests):
+        path.parent.mkdir()
+        path.write_text("kept")
+    command, destination = sample.rsplit(" ", 1)
+    assert ":" in destination and ":" not in command
+    result = host.run(KVD_BACKUP_COPY=f"{command} {copies}/", HOME=str(tmp_path))
+    assert result.returncode == 0, result.stderr
+    (new,) = host.names()
+    assert (copies / new).read_bytes() == (host.backups / new).read_bytes()
+    assert [(copies / name).read_text() for name in (former, *manifests)] == ["kept"] * 3
 
 
 def test_a_clock_that_was_ahead(host, tmp_path):
