@@ -227,6 +227,7 @@ struct kv_node_memory {
     int64_t aged_revision;      /* up to it, history is past its age and was looked at */
     bool must_drop_state;       /* for a snapshot, as soon as no view is open */
     bool has_no_state;          /* the machine is a stand-in, until a snapshot is installed */
+    bool has_warned;            /* see kv_node_warn_of_size() */
 };
 
 struct kv_node_packing {
@@ -532,6 +533,9 @@ void kv_node_widen_pin_room(struct kv_node *node, uint64_t pinned_bytes);
 void kv_node_fail_stateless(struct kv_node *node, struct kv_op *op);
 /* Ends a node that has no state and needs one now. Its next start reads the data directory. */
 void kv_node_restart_stateless(struct kv_node *node);
+/* Logs a warning if a state of so many bytes is well above the store's share of the memory, unless
+ * *has_warned. The kernel may kill the process soon after. Any thread. */
+void kv_node_warn_of_size(uint64_t bytes, bool *has_warned);
 void kv_node_memory_report(const struct kv_node *node, struct kv_memory_report *ret_report);
 
 /* --- node_cache.c --- */

@@ -13,6 +13,25 @@ static uint64_t less(uint64_t a, uint64_t b)
     return a > b ? a - b : 0;
 }
 
+void kv_node_warn_of_size(uint64_t bytes, bool *has_warned)
+{
+    const uint64_t share = kv_budget_store_share();
+
+    /* A full store exceeds its share a little. */
+    if (*has_warned || less(bytes, share) <= less(kv_budget_limit(), share) / 4) {
+        return;
+    }
+    *has_warned = true;
+    KV_LOG(WARN,
+           "node",
+           "data_outgrows_memory",
+           "bytes_so_far=%" PRIu64 " memory_bytes=%" PRIu64
+           " advice=\"the kernel may kill this node, also at each start. Give it more memory, "
+           "which loses nothing: KVD_MEMORY with compose, the value memory with Helm\"",
+           bytes,
+           kv_budget_limit());
+}
+
 /* ---------------------------------------------------------------- room for what views keep */
 
 /* Longer than the time between two snapshots under such a load. */
@@ -302,6 +321,7 @@ bool kv_node_memory_turn(struct kv_node *node)
         kv_node_spent(node, "reclaim");
     }
     note_unpacked(node, &memory);
+    kv_node_warn_of_size(less(memory.bytes, memory.pinned_bytes), &node->memory.has_warned);
     narrow_pin_room_if_unused(node, memory.pinned_bytes);
     drop_state_if_due(node, memory.bytes);
     return !node->dead;

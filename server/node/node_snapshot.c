@@ -232,6 +232,7 @@ struct node_restore {
     struct kv_machine_loader *loader;
     struct kv_machine *machine; /* once it is whole */
     uint64_t charged_bytes;
+    bool has_warned;
 };
 
 void *kv_node_restore_open(void)
@@ -253,6 +254,7 @@ int kv_node_restore_feed(void *arg, struct kv_slice piece, struct kv_error *ret_
 
     kv_budget_charge(KV_BUDGET_LOADING, (int64_t)(bytes - restore->charged_bytes));
     restore->charged_bytes = bytes;
+    kv_node_warn_of_size(bytes, &restore->has_warned);
     return status;
 }
 

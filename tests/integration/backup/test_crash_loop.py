@@ -140,6 +140,28 @@ def test_more_memory_loses_nothing(tmp_path, is_killed):
         assert [loop[2] for loop in small.loops()] == ["2", "3"]
 
 
+@without_sanitizer
+@pytest.mark.parametrize("source", ["log", "snapshot"])
+def test_a_start_with_more_data_than_memory_names_the_remedy(tmp_path, source):
+    """As under the compose file, which had no memory limit in 0.10.0."""
+    options = [*OPTIONS, "--snapshot-log-size=1GiB"]
+    with cgroup(128 * MIB) as limit, SmallCluster(tmp_path, 1, options) as cluster:
+        node = cluster.nodes[1]
+        for number in range(144):
+            assert node.put(b"%d" % number, os.urandom(MIB)).code == kv.OK
+        if source == "snapshot":
+            assert node.kvctl("snapshot", "take").returncode == 0
+        node.kill()
+        assert "KVD_MEMORY" not in node.log.read_text()
+        node.limit = limit
+        node.start(wait=False)
+        assert node.process.wait(PATIENCE_S) == -signal.SIGKILL
+        assert re.search("data_outgrows_memory .*KVD_MEMORY", node.last_words())
+        node.limit = ()
+        cluster.heal()
+        assert count_keys(node) == 144
+
+
 def restart_until_a_loop_is_told(cluster):
     """As a service manager does. Returns the node that tells it."""
 
