@@ -3,6 +3,8 @@
 # Metrics and health: http://127.0.0.1:4702/metrics, and on 4712 and 4722.
 # The console: http://127.0.0.1:4702/console/. KVD_CONSOLE_EDIT=true lets it edit strings.
 # Ports are published on 127.0.0.1 alone, since a new cluster has no users: KVD_PUBLISH=ADDRESS publishes them elsewhere.
+# Clients on this machine that use the member list need KVD_CLIENT_ADDRESS_1=127.0.0.1:4700, and
+# likewise _2 and _3: see docs/operations/containers.md.
 # Each node has 1 GiB of memory: KVD_MEMORY=8g gives it more.
 # docker-compose.tls.yml adds TLS. "--profile monitoring" adds Prometheus, and Grafana at http://127.0.0.1:3000.
 # The nodes know one another by host name, so a container may come back with another address.
@@ -36,7 +38,7 @@ services:
     environment:
       <<: *environment
       KVD_NODE_ID: 1
-      KVD_CLIENT_ADDRESS: node1:4700
+      KVD_CLIENT_ADDRESS: ${KVD_CLIENT_ADDRESS_1:-node1:4700}
       KVD_REDIS_ADDRESS: ${KVD_REDIS_ADDRESS_1:-}
     ports:
       - "${KVD_PUBLISH:-127.0.0.1}:${KVD_PORT_1:-4700}:4700"
@@ -50,7 +52,7 @@ services:
     environment:
       <<: *environment
       KVD_NODE_ID: 2
-      KVD_CLIENT_ADDRESS: node2:4700
+      KVD_CLIENT_ADDRESS: ${KVD_CLIENT_ADDRESS_2:-node2:4700}
       KVD_REDIS_ADDRESS: ${KVD_REDIS_ADDRESS_2:-}
     ports:
       - "${KVD_PUBLISH:-127.0.0.1}:${KVD_PORT_2:-4710}:4700"
@@ -64,7 +66,7 @@ services:
     environment:
       <<: *environment
       KVD_NODE_ID: 3
-      KVD_CLIENT_ADDRESS: node3:4700
+      KVD_CLIENT_ADDRESS: ${KVD_CLIENT_ADDRESS_3:-node3:4700}
       KVD_REDIS_ADDRESS: ${KVD_REDIS_ADDRESS_3:-}
     ports:
       - "${KVD_PUBLISH:-127.0.0.1}:${KVD_PORT_3:-4720}:4700"

@@ -273,6 +273,31 @@ def test_a_sentinel_client_of_the_host_gets_a_published_port(compose):
     assert ":".join(master.split()) in compose.redis_addresses.values()
 
 
+@pytest.fixture
+def published(compose):
+    """The published client addresses, which the nodes advertise during the test."""
+    def restart_with(environment):
+        compose.environment = environment
+        compose("up", "-d", "--no-build")
+        wait_for("healthy nodes", lambda: compose.healthy(*compose.NODES), 90)
+
+    usual = compose.environment
+    addresses = {f"KVD_CLIENT_ADDRESS_{i}": f"127.0.0.1:{port}"
+                 for i, port in enumerate(compose.ports, 1)}
+    restart_with({**usual, **addresses})
+    yield addresses.values()
+    restart_with(usual)
+
+
+def test_an_etcd_client_of_the_host_reaches_the_members_of_the_list(compose, published):
+    """With --cluster, etcdctl replaces its endpoints by those of the member list."""
+    etcdctl = Etcdctl(compose.ports[:1])
+    wait_for("all addresses", lambda: all(f"//{address}" in etcdctl("member list")
+                                          for address in published))
+    statuses = etcdctl.json("endpoint status --cluster")
+    assert sorted(each["Status"]["header"]["member_id"] for each in statuses) == [1, 2, 3]
+
+
 def test_metrics_are_published(compose):
     for port in compose.http_ports:
         with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=30) as answer:
