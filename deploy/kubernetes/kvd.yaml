@@ -24,6 +24,7 @@ data:
   REPLICAS: "3"
   TLS: "off"
   USERS: "false"
+  POD: "35eeba09f9cce8c1"
 ---
 # Source: kvd/templates/services.yaml
 # Gives each pod a name in DNS. Pods must find each other before they are ready.

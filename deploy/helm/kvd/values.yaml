@@ -7,6 +7,10 @@ replicas: 3
 # moves slots to the new shards. Run kvctl shard remove before you lower it.
 shards: 0
 
+# An upgrade stops if a node is down and the restart of another would lose the quorum. A new text
+# here, such as the reason, lets one upgrade go on.
+forceRollout: ""
+
 image:
   # Required: no image is published. Build deploy/Dockerfile, and push it to your registry.
   repository: ""

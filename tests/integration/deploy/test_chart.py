@@ -317,6 +317,43 @@ def test_a_cluster_grows_shrinks_and_is_restored(release, is_secure):
             release.settle(size)
 
 
+def test_an_upgrade_does_not_take_the_quorum(release):
+    def lose_host(name):
+        release.lose_host(name)
+        release.wait(lambda: all("unreachable" in release.kvctl("member", "list", ordinal=ordinal)
+                                 for ordinal in (0, 1)), "the others have noticed")
+
+    def check_refusal(values):
+        nodes = release.nodes()
+        release.upgrade(values, fails=True)
+        said = release.last("kvd-prepare").log.read_text()
+        assert "would lose the quorum" in said and "forceRollout" in said
+        release.kvctl("put", "color", "blue")
+        assert release.nodes() == nodes
+
+    release.install("replicas=3")
+    release.settle(3)
+    with release.replacing(0, 1, 2):
+        lose_host("kvd-0")
+        check_refusal("memory=2Gi")
+        release.upgrade("backup.keep=5")  # restarts no node
+        release.upgrade("memory=512Mi,forceRollout=no host has 1Gi")
+        release.wait(lambda: "512Mi" in str(release.namespace.get("pods/kvd-0")), "a smaller kvd-0")
+        release.kubelet.pending.clear()
+    with release.replacing(1):
+        lose_host("kvd-1")
+        check_refusal("memory=2Gi")  # although Helm has kept forceRollout
+        release.kubelet.pending.clear()
+    # A bad upgrade stops at the last pod. Its rollback replaces that pod first.
+    lose_host("kvd-2")
+    release.namespace.helm("rollback", "kvd", "1")
+    if LONG:
+        # Without a quorum, and then without any node.
+        for name, memory in ("kvd-1", "2Gi"), ("kvd-0", "3Gi"):
+            release.lose_host(name)
+            release.upgrade(f"memory={memory}")
+
+
 def test_shards_grow_shrink_and_are_restored(release):
     values = f"replicas=1,shards=2,backup.claim=backups,{SECURE}"
     keys = [f"key{n}" for n in range(10)]

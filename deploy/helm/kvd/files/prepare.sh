@@ -10,6 +10,28 @@ fail() {
     exit 1
 }
 
+# Kubernetes replaces the pods from the last to the first, also while an earlier one is down.
+check_rollout_keeps_quorum() {
+    members=$(kvctl member list) || case $? in
+    3) return 0 ;; # no node answers
+    *) refuse_rollout "the members cannot be listed" ;;
+    esac
+    quorum=$(($(echo "$members" | grep -c ", voter") / 2 + 1))
+    up=$(echo "$members" | grep -E ", voter(, leader)?\$") || true
+    # A cluster without a quorum has none to lose.
+    [ "$(echo "$up" | grep -c .)" -ge "$quorum" ] || return 0
+    # The last pod must be ready again before the next one stops. So its state does not matter.
+    others=$(echo "$up" | grep -vc ": peer $NAME-$((OLD_REPLICAS - 1))[.]") || true
+    [ "$others" -lt "$quorum" ] || return 0
+    echo "$members"
+    refuse_rollout "a node is down, so the restart of another would lose the quorum"
+}
+
+refuse_rollout() {
+    fail "$1. Repair that first. If this change is the repair, upgrade with" \
+        "--set forceRollout=TEXT and a new TEXT, or roll back with --no-hooks"
+}
+
 [ -n "${OLD_REPLICAS:-}" ] || exit 0
 [ "$NEW_REPLICAS" -gt 0 ] || fail "that revision only restores, and would stop the running cluster"
 case $OLD_TLS-$NEW_TLS in
@@ -33,7 +55,15 @@ elif [ "$SHARD" = 1 ] && [ "$NEW_SHARDS" -lt "${OLD_SHARDS:-0}" ] && [ "$OLD_SHA
         esac
     done
 fi
-[ "$NEW_REPLICAS" -lt "$OLD_REPLICAS" ] || exit 0
+if [ "$NEW_REPLICAS" -ge "$OLD_REPLICAS" ]; then
+    # Helm keeps values, so only a changed forceRollout counts.
+    if [ -n "${NEW_FORCE:-}" ] && [ "$NEW_FORCE" != "${OLD_FORCE:-}" ]; then
+        echo "forceRollout: the quorum is not checked"
+    elif [ "$NEW_POD" != "${OLD_POD:-}" ] && [ "$OLD_REPLICAS" -gt 1 ]; then
+        check_rollout_keeps_quorum
+    fi
+    exit 0
+fi
 
 # Members leave one at a time while their pods still run, so each step has a quorum.
 stays=": peer $NAME-[0-$((NEW_REPLICAS - 1))][.]$NAME-peers:"

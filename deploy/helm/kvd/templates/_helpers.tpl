@@ -167,6 +167,11 @@ hook may run before they are made.
       {{- end }}
 {{- end }}
 
+{{/* Takes any value. */}}
+{{- define "kvd.digest" -}}
+{{ toJson . | sha256sum | trunc 16 | quote }}
+{{- end }}
+
 {{/* Takes a size. The API server rewrites 1024Mi as 1Gi. */}}
 {{- define "kvd.mebibytes" -}}
 {{ mul (regexFind "^[0-9]+" .) (get (dict "Mi" 1 "Gi" 1024 "Ti" 1048576) (trunc -2 .)) }}

@@ -2,9 +2,7 @@
 {{- define "kvd.nodes" }}
 {{- if not .Values.restore.claim }}
 {{- $name := include "kvd.name" . }}
-{{- $labels := include "kvd.labels" . }}
-{{- $tls := include "kvd.tlsSecret" . }}
-{{- $hasSecrets := or $tls .Values.rootPasswordSecret -}}
+{{- $labels := include "kvd.labels" . -}}
 # The size is not in the pod template, so that a resize restarts no node. The hook of the next
 # upgrade compares its values with these.
 apiVersion: v1
@@ -16,10 +14,28 @@ data:
   REPLICAS: {{ quote .Values.replicas }}
   TLS: {{ include "kvd.tlsMode" . | quote }}
   USERS: {{ empty .Values.rootPasswordSecret | not | quote }}
+  POD: {{ include "kvd.nodePodDigest" . }}
+  {{- with .Values.forceRollout }}
+  FORCE: {{ include "kvd.digest" . }}
+  {{- end }}
   {{- with .Values.shards }}
   SHARDS: {{ quote . }}
   {{- end }}
 ---
+{{ include "kvd.statefulSet" . }}
+{{- end }}
+{{- end }}
+
+{{- /* It changes exactly when an upgrade replaces the pods. */}}
+{{- define "kvd.nodePodDigest" -}}
+{{ include "kvd.digest" (include "kvd.statefulSet" . | fromYaml).spec.template }}
+{{- end }}
+
+{{- define "kvd.statefulSet" }}
+{{- $name := include "kvd.name" . }}
+{{- $labels := include "kvd.labels" . }}
+{{- $tls := include "kvd.tlsSecret" . }}
+{{- $hasSecrets := or $tls .Values.rootPasswordSecret -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -182,5 +198,4 @@ spec:
         labels: {{ $labels }}
       spec:
         {{- include "kvd.claim" . | nindent 8 }}
-{{- end }}
 {{- end }}

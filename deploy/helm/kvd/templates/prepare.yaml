@@ -29,6 +29,10 @@ spec:
             - {name: NAME, value: {{ $name }}}
             - {name: NEW_REPLICAS, value: {{ empty .Values.restore.claim | ternary .Values.replicas 0 | quote }}}
             - {name: NEW_SHARDS, value: {{ int .Values.shards | quote }}}
+            - {name: NEW_POD, value: {{ include "kvd.nodePodDigest" . }}}
+            {{- with .Values.forceRollout }}
+            - {name: NEW_FORCE, value: {{ include "kvd.digest" . }}}
+            {{- end }}
             - {name: SHARD, value: {{ quote .shard }}}
             - {name: NEW_TLS, value: {{ include "kvd.tlsMode" . | quote }}}
             - {name: NEW_USERS, value: {{ empty .Values.rootPasswordSecret | not | quote }}}
