@@ -1,5 +1,6 @@
 """Locks and elections: mutual exclusion among processes, fairness, fencing of who was paused, what crashes leave."""
 
+import contextlib
 import json
 import re
 import signal
@@ -25,6 +26,18 @@ def queue(endpoints, name):
 
 def wait_queue(endpoints, name, kinds):
     wait_until(lambda: queue(endpoints, name) == list(kinds), f"queue {kinds}")
+
+
+@contextlib.contextmanager
+def before_a_call_times_out(folder):
+    """The block must end before an earlier call that gets no reply. So it cannot have waited for
+    the default deadline of a call of its own."""
+    with FakeServer(lambda request: None) as server, \
+            Staying(f"{HOST}:{server.port}", folder, "get", "k") as call:
+        wait_until(lambda: server.requests, "the call has begun")
+        yield
+        assert call.process.poll() is None, call.errors()
+        call.process.kill()
 
 
 def test_command_runs_under_the_lock(endpoints):
@@ -118,10 +131,9 @@ def test_timeout_while_the_cluster_is_away(tmp_path):
         server.wait_serving()
         endpoints = server.endpoint
         server.process.kill()
-        from_s = time.monotonic()
-        result = run_kvctl(endpoints, "lock", "n", "--timeout", "200ms", "--", "true")
+        with before_a_call_times_out(tmp_path):
+            result = run_kvctl(endpoints, "lock", "n", "--timeout", "200ms", "--", "true")
         assert result.returncode in (2, 3) and result.stderr, result
-        assert time.monotonic() - from_s < 4
 
 
 @pytest.mark.parametrize("unclear", ["lease_grant", "put"])
@@ -152,9 +164,8 @@ def test_ctrl_c_while_the_cluster_is_away(tmp_path):
                 try:
                     for staying, said in ((holder, "it is free when its lease expires, in 60000 ms at most"),
                                           (waiter, "is free when its lease has ended, in 60000 ms at most")):
-                        from_s = time.monotonic()
-                        assert staying.end() == 130
-                        assert time.monotonic() - from_s < 4
+                        with before_a_call_times_out(tmp_path):
+                            assert staying.end() == 130
                         assert said in staying.errors()
                 finally:
                     server.process.send_signal(signal.SIGCONT)
@@ -183,11 +194,12 @@ def test_ctrl_c_while_it_is_given_up(tmp_path):
                 "range": kv.Reply(revision=5, range=kv.RangeResult(revision=5, kvs=[
                     kv.KeyValue(key=state.get("key", b""), create_revision=5)]))}.get(command)
 
-    with FakeServer(answer) as server, Staying(f"{HOST}:{server.port}", tmp_path, "lock", "n", "--", "true") as holder:
+    with FakeServer(answer) as server, before_a_call_times_out(tmp_path), \
+            Staying(f"{HOST}:{server.port}", tmp_path, "lock", "n", "--", "true") as holder:
         assert revoked.wait(PATIENCE_S)
         from_s = time.monotonic()
         holder.end()
-        assert 0.45 < time.monotonic() - from_s < 4
+        assert time.monotonic() - from_s > 0.45  # a slow host cannot break a lower bound
 
 
 def test_ctrl_c_of_an_observer_while_the_cluster_is_away(tmp_path):
@@ -198,9 +210,8 @@ def test_ctrl_c_of_an_observer_while_the_cluster_is_away(tmp_path):
             observer.wait_lines(1)
             suspend(server.process)
             try:
-                from_s = time.monotonic()
-                assert observer.end() == 130
-                assert time.monotonic() - from_s < 4
+                with before_a_call_times_out(tmp_path):
+                    assert observer.end() == 130
             finally:
                 server.process.send_signal(signal.SIGCONT)
 
