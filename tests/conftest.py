@@ -17,7 +17,7 @@ import chance  # noqa: E402
 import namespaces  # noqa: E402
 import newest  # noqa: E402
 from joiners import Joiners  # noqa: E402
-from kvcluster import BUILD, HOST, WITH_REDIS, Cluster  # noqa: E402
+from kvcluster import BUILD, HOST, NO_THREADS, WITH_REDIS, Cluster  # noqa: E402
 from kvd_process import Kvd  # noqa: E402
 from redis_server import redis_server  # noqa: E402
 from typecase import Types  # noqa: E402
@@ -29,26 +29,42 @@ def marked(request):
     return dict(mark.kwargs) if mark else {}
 
 
-def new_cluster(folder, kind=Cluster, **arguments):
+def pytest_generate_tests(metafunc):
+    is_marked = metafunc.definition.get_closest_marker("also_without_threads")
+    if is_marked and "variant_options" in metafunc.fixturenames:
+        metafunc.parametrize("variant_options", [(), (NO_THREADS,)], ids=["threads", "core"],
+                             indirect=True)
+
+
+@pytest.fixture(scope="module")
+def variant_options(request):
+    """Further options for the nodes of the fixtures below."""
+    return getattr(request, "param", ())
+
+
+def new_cluster(folder, variant_options, kind=Cluster, **arguments):
+    if variant_options:
+        arguments["options"] = [*arguments.get("options", ()), *variant_options]
     return kind(folder, **arguments)
 
 
 @pytest.fixture(scope="module")
-def shared_cluster(request, tmp_path_factory):
+def shared_cluster(request, tmp_path_factory, variant_options):
     """For fixtures of the whole file; tests use `cluster`."""
-    with new_cluster(tmp_path_factory.mktemp("cluster"), **marked(request)) as cluster:
+    folder = tmp_path_factory.mktemp("cluster")
+    with new_cluster(folder, variant_options, **marked(request)) as cluster:
         yield cluster
 
 
 @pytest.fixture
-def cluster(request, tmp_path):
+def cluster(request, tmp_path, variant_options):
     """Three nodes that serve. The tests of a file share them, and find each other's keys.
 
     pytest.mark.cluster(nodes=1, options=[...]) changes the nodes, and `kind` names a subclass of
     Cluster. With fresh=True each test gets a new cluster."""
     arguments = marked(request)
     if arguments.pop("fresh", False):
-        with new_cluster(tmp_path, **arguments) as cluster:
+        with new_cluster(tmp_path, variant_options, **arguments) as cluster:
             yield cluster
     else:
         cluster = request.getfixturevalue("shared_cluster")
@@ -77,10 +93,10 @@ def joiner(tmp_path):
 
 
 @pytest.fixture(scope="module")
-def server(request, tmp_path_factory):
+def server(request, tmp_path_factory, variant_options):
     """One node that serves, with a Redis port and the options of the mark `cluster`."""
     options = marked(request).get("options", ())
-    with Kvd(tmp_path_factory.mktemp("server"), WITH_REDIS, *options) as server:
+    with Kvd(tmp_path_factory.mktemp("server"), WITH_REDIS, *options, *variant_options) as server:
         server.wait_serving()
         yield server
 

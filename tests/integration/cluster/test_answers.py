@@ -4,6 +4,7 @@ import pytest
 
 from kvcluster import CREDIT, MIB, STREAM_ITEM, Client, kv
 
+pytestmark = pytest.mark.also_without_threads
 ALL = kv.KeyRange(special=kv.KeyRange.ALL)
 
 

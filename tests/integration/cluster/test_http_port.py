@@ -12,12 +12,13 @@ import pytest
 
 from kvcluster import HOST, PATIENCE_S, Cluster, kv, wait_until
 
+pytestmark = pytest.mark.also_without_threads
 LIVEZ = b"GET /livez HTTP/1.1\r\nHost: test\r\n\r\n"
 
 
 @pytest.fixture(scope="module")
-def one(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("http"), nodes=1) as made:
+def one(tmp_path_factory, variant_options):
+    with Cluster(tmp_path_factory.mktemp("http"), nodes=1, options=variant_options) as made:
         yield made
 
 

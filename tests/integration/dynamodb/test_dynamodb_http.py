@@ -13,7 +13,7 @@ from dynamo import SIGNATURE, VALIDATION, Dynamo, item
 from http2 import Http2
 from kvcluster import Cluster, kv
 
-pytestmark = pytest.mark.cluster(nodes=1)
+pytestmark = [pytest.mark.cluster(nodes=1), pytest.mark.also_without_threads]
 LIMIT = 16 * 2**20
 UNKNOWN = "UnknownOperationException"
 

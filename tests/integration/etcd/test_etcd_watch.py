@@ -16,11 +16,13 @@ from users import ROOT_PASSWORD, add_user, cluster_with_users, ok
 
 NOPUT, NODELETE = pb.WatchCreateRequest.NOPUT, pb.WatchCreateRequest.NODELETE
 UNKNOWN, NOT_FOUND = 2, 5
-pytestmark = pytest.mark.cluster(options=["--etcd-progress-interval=100ms"])
+pytestmark = [pytest.mark.cluster(options=["--etcd-progress-interval=100ms"]),
+              pytest.mark.also_without_threads]
 
 
 @pytest.fixture(scope="module")
-def etcd_port(tmp_path_factory):
+def etcd_port(tmp_path_factory, variant_options):
+    """A new etcd for each new cluster."""
     quick = "--heartbeat-interval=10", "--election-timeout=100"
     with etcd_server(tmp_path_factory.mktemp("etcd"), *quick) as port:
         yield port

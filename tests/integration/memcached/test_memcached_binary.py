@@ -13,7 +13,7 @@ from memcached import END, Memcached, item, memcached_server, store
 from memcached_binary import HEADER, NOT_FOUND, OK, TOO_LARGE, Binary, Op, packet, put
 from tls_clients import dial
 
-pytestmark = pytest.mark.cluster(nodes=1)
+pytestmark = [pytest.mark.cluster(nodes=1), pytest.mark.also_without_threads]
 
 STRINGS = [b"s", b"s" * 250, b"\0 \r\n\xff"]
 # Memcached pads a number that has become shorter, so no get reads these.

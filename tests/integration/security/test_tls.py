@@ -50,9 +50,10 @@ def rig_of(directory, *options):
 
 @pytest.fixture(scope="module")
 def strict(tmp_path_factory):
-    """Requires TLS and a certificate."""
+    """Requires TLS and a certificate; has no network thread."""
     with rig_of(
-        tmp_path_factory.mktemp("strict"), "--tls=require", "--tls-client-cert=require"
+        tmp_path_factory.mktemp("strict"), "--tls=require", "--tls-client-cert=require",
+        "--net-threads=0",
     ) as rig:
         yield rig
 
