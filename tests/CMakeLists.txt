@@ -160,6 +160,8 @@ function(kv_add_pytest label file timeout_s)
     set_tests_properties(${name} PROPERTIES ${ARGN} ENVIRONMENT "${environment}")
     if(PROCESSORS IN_LIST ARGN)
         set_property(TEST ${name} APPEND PROPERTY LABELS alone)
+    elseif(label MATCHES "^(unit|docs)$")
+        set_property(TEST ${name} APPEND PROPERTY LABELS quick) # for tests/run --quick
     endif()
 endfunction()
 

@@ -1,15 +1,26 @@
 #!/usr/bin/python3
 """Counts what ctest ran: each program is one test, each pytest file as many as it has cases.
 
-    summary.py CTEST_XML:PYTEST_DIR ... [name=passed|failed ...]
+    summary.py [--allowed-skips FILE] CTEST_XML:PYTEST_DIR ... [name=passed|failed|skipped ...]
 
 Prints what failed and what was skipped (and why), then "N passed, N failed" as the last line. Exits
-with 1 when something failed or nothing passed.
+with 1 when something failed or nothing passed. With --allowed-skips, a skip that FILE does not name
+is a failure.
 """
 
+import argparse
 import pathlib
+import re
 import sys
 import xml.etree.ElementTree as ElementTree
+
+
+def read_allowed_skips(path):
+    """Returns the patterns of the file as regular expressions. A pattern counts only in a
+    paragraph that begins with its reason."""
+    paragraphs = [text for text in re.split(r"\n\s*\n", path.read_text()) if text.startswith("# ")]
+    lines = [line for text in paragraphs for line in text.splitlines() if not line.startswith("#")]
+    return [re.compile(".*".join(map(re.escape, line.split("*"))), re.S) for line in lines]
 
 
 class Summary:
@@ -55,19 +66,34 @@ class Summary:
         for case in ElementTree.parse(xml_path).getroot().iter("testcase"):
             self.add_ctest_case(case, pytest_dir)
 
+    def fail_other_skips(self, path):
+        patterns = read_allowed_skips(path)
+        for line in list(self.skipped):
+            if not any(pattern.fullmatch(line) for pattern in patterns):
+                self.skipped.remove(line)
+                self.failed.append(f"{line} (skipped, but {path} gives no reason for it)")
+
 
 def main(arguments):
+    parser = argparse.ArgumentParser(usage=__doc__)
+    parser.add_argument("--allowed-skips", type=pathlib.Path)
+    parser.add_argument("results", nargs="*")
+    options = parser.parse_intermixed_args(arguments)
     summary = Summary()
-    for argument in arguments:
+    for argument in options.results:
         if "=" in argument:
             name, _, outcome = argument.rpartition("=")
             if outcome == "passed":
                 summary.n_passed += 1
+            elif outcome == "skipped":
+                summary.skipped.append(name)
             else:
                 summary.failed.append(name)
         else:
             xml_path, _, pytest_dir = argument.partition(":")
             summary.add_ctest(pathlib.Path(xml_path), pathlib.Path(pytest_dir))
+    if options.allowed_skips:
+        summary.fail_other_skips(options.allowed_skips)
     for line in summary.skipped:
         print(f"skipped: {line}")
     for line in summary.failed:

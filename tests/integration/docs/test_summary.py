@@ -52,6 +52,28 @@ def test_pytest_cases_are_counted_one_by_one(tmp_path):
     assert "FAILED: integration/a::y" in lines and "skipped: integration/a::z: why" in lines
 
 
+@pytest.mark.parametrize("name, message, failed", [
+    ("compose", "dockerd does not start here: no bridge&#10;exit", 1),
+    ("compose", "the base image cannot be made: no space", 1),
+    ("released", "commit a35bb3f is not in this clone", 1),
+    ("released", "commit a35bb3f, built by this compiler: error&#10;stopped", 0),
+    ("chart", "kubernetes-helm 4.2 comes from conda-forge: micromamba is missing", 0),
+])
+def test_ci_allows_only_the_listed_skips(tmp_path, name, message, failed):
+    report = f'<testcase name="x"/><testcase name="y[1]"><skipped message="{message}"/></testcase>'
+    code, lines = summarize(tmp_path, [(f"integration/{name}", "run")],
+                            [(f"integration.{name}", report)],
+                            ["--allowed-skips", ROOT / "tests" / "allowed-skips"])
+    assert code == failed and lines[-1] == f"1 passed, {failed} failed"
+
+
+def test_an_allowed_skip_needs_a_reason(tmp_path):
+    (tmp_path / "allowed").write_text("# The reason.\na: *\n\nb: *\n")
+    _, lines = summarize(tmp_path, [], outcomes=[
+        "a: why=skipped", "b: why=skipped", "--allowed-skips", tmp_path / "allowed"])
+    assert lines[0] == "skipped: a: why" and lines[1].startswith("FAILED: b: why")
+
+
 def test_pytest_that_dies_after_its_cases_fails(tmp_path):
     code, lines = summarize(tmp_path, [("integration/a", "fail")], [("integration.a", '<testcase name="x"/>')])
     assert code == 1 and lines[-1] == "1 passed, 1 failed"
@@ -65,6 +87,13 @@ def test_nothing_ran_is_a_failure(tmp_path):
 def test_no_report_is_a_failure(tmp_path):
     code, lines = summarize(tmp_path)
     assert code == 1 and lines[-1] == "0 passed, 1 failed"
+
+
+@pytest.mark.parametrize("command", [".ci/nightly asan frob", ".ci/nightly faults=half",
+                                     "tests/break/run --share 0/4", "tests/break/run --share 5/4"])
+def test_wrong_usage_of_the_nightly_run(command):
+    result = subprocess.run(command.split(), cwd=ROOT, capture_output=True, text=True)
+    assert result.returncode == 2 and command.split()[-1] in result.stderr and not result.stdout
 
 
 @pytest.mark.parametrize("arguments", [["--frob"], ["--label", "nonsense"], ["--preset", "fast"]])
