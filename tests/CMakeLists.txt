@@ -169,7 +169,8 @@ endfunction()
 set(alone PROCESSORS 1000)
 # Long tests start first, so that no core is idle at the end.
 set(early COST 100)
-file(GLOB_RECURSE pytest_files CONFIGURE_DEPENDS layers/test_*.py integration/test_*.py fault/test_*.py fuzz/test_*.py memory/test_*.py)
+file(GLOB_RECURSE pytest_files CONFIGURE_DEPENDS layers/test_*.py integration/test_*.py fault/test_*.py fuzz/test_*.py memory/test_*.py
+     lifecycle/test_*.py)
 foreach(file ${pytest_files})
     if(file MATCHES "/layers/")
         kv_add_pytest(unit ${file} 60)
@@ -189,7 +190,7 @@ foreach(file ${pytest_files})
         kv_add_pytest(clients ${file} 1200 ${early})
     elseif(file MATCHES "/test_(console_page|package_routers|dynamodb_.*(clients|dynalite))")
         kv_add_pytest(clients ${file} 300 ${early})
-    elseif(file MATCHES "/test_released")
+    elseif(file MATCHES "/test_(released|lifecycle)")
         # It builds the releases, once.
         kv_add_pytest(released ${file} 900 ${early})
     elseif(file MATCHES "/test_(up|replace|docs_tour)[.]py$")
