@@ -23,6 +23,9 @@ void kv_lua_open_libraries(lua_State *lua);
 /* Counts steps, each about as long as an instruction of Lua. Does not return beyond the limit. May
  * pause the fiber. Memory that Lua allocates and strings that it makes are counted already. */
 void kv_lua_charge(uint64_t steps);
+/* The same for rehashes and collections, which cost nothing before version 11. From version 12 on
+ * they cost only what exceeds a multiple of the task's other steps. */
+void kv_lua_charge_upkeep(uint64_t steps);
 /* Lets the fiber pause as if so many steps had passed, and counts none. */
 void kv_lua_may_pause(uint64_t steps);
 /* Returns the active version of the machine. */

@@ -143,8 +143,9 @@ charge_churn(const struct kv_lua_table *table, struct shape former, struct kv_lu
 
     if (table->nodes != former.nodes && n_nodes_of(table) <= n_nodes &&
         table->array_size <= former.array_size && kv_lua_version() >= 11) {
-        kv_lua_charge(n_nodes * (n_nodes > CACHED_NODES ? FAR_NODE_STEPS : CACHED_NODE_STEPS) +
-                      (uint64_t)former.array_size);
+        kv_lua_charge_upkeep(n_nodes *
+                                 (n_nodes > CACHED_NODES ? FAR_NODE_STEPS : CACHED_NODE_STEPS) +
+                             (uint64_t)former.array_size);
     }
     return slot;
 }

@@ -264,6 +264,7 @@ void kv_lua_collect(struct kv_lua_thread *thread)
     (void)lua_gc(lua, LUA_GCSETSTEPMUL, 0);
     live_kib = lua_gc(lua, LUA_GCCOUNT, 0);
     if (live_kib > COLLECTED_FREE_KIB && kv_lua_version() >= 11) {
-        kv_lua_charge((uint64_t)(live_kib - COLLECTED_FREE_KIB) * KV_KIB / KV_LUA_STEP_BYTES);
+        kv_lua_charge_upkeep((uint64_t)(live_kib - COLLECTED_FREE_KIB) * KV_KIB /
+                             KV_LUA_STEP_BYTES);
     }
 }

@@ -20,6 +20,9 @@ enum {
     ALLOCATED_STEP_BYTES = 64, /* this also pays for the collector, and for tables that grow */
     KEPT_BYTES = 4 * KV_MIB,   /* of memory, between runs */
     HELD_PIECE_BYTES = 64 * KV_KIB,
+    /* For each other step. So allocations pay for all collections of a heap that keeps doubling. */
+    FREE_UPKEEP_STEPS = 2 * ALLOCATED_STEP_BYTES / KV_LUA_STEP_BYTES,
+    FREE_UPKEEP_VERSION = 12,
 };
 
 struct kv_lua_vm {
@@ -30,6 +33,7 @@ struct kv_lua_vm {
     bool is_large;  /* more than KEPT_BYTES were used */
     const struct kv_lua_task *task;
     uint64_t steps;      /* not counted as work yet */
+    uint64_t free_steps; /* left for kv_lua_charge_upkeep() */
     uint64_t held_bytes; /* of the region, counted by `hold` */
     struct kv_lua_notes notes;
     jmp_buf start;
@@ -104,12 +108,25 @@ void kv_lua_charge(uint64_t steps)
     if (vm->steps >= 2 * (uint64_t)KV_LUA_STEPS_PER_ELEMENT) {
         kv_lua_may_pause(vm->steps - KV_LUA_STEPS_PER_ELEMENT);
     }
+    vm->free_steps += FREE_UPKEEP_STEPS * (vm->steps - vm->steps % KV_LUA_STEPS_PER_ELEMENT);
     goes_on = vm->task->work(vm->task->arg, vm->steps / KV_LUA_STEPS_PER_ELEMENT);
     vm->steps %= KV_LUA_STEPS_PER_ELEMENT;
     kv_lua_vm_resume(vm);
     if (!goes_on) {
         kv_lua_cancel();
     }
+}
+
+void kv_lua_charge_upkeep(uint64_t steps)
+{
+    struct kv_lua_vm *vm = running;
+    const uint64_t available = kv_lua_version() >= FREE_UPKEEP_VERSION ? vm->free_steps : 0;
+    const uint64_t waived = steps < available ? steps : available;
+
+    kv_lua_may_pause(waived);
+    kv_lua_charge(steps - waived);
+    /* This also takes back the free steps that the charge has added. */
+    vm->free_steps = available - waived;
 }
 
 uint32_t kv_lua_version(void)
@@ -215,6 +232,7 @@ kv_lua_vm_run(struct kv_lua_vm *vm, const struct kv_lua_task *task, const char *
 {
     vm->task = task;
     vm->steps = 0;
+    vm->free_steps = 0;
     vm->held_bytes = 0;
     vm->notes = (struct kv_lua_notes){0};
     vm->end = KV_LUA_RETURNED;

@@ -201,7 +201,8 @@ static void one_call_cannot_run_away(void **state)
     assert_int_equal(run_with_seed(state, "return ('x'):rep(2^31 - 1)", 0).end, KV_LUA_NO_ROOM);
 }
 
-/* Version 10 has undercounted these, and still must. */
+/* Version 10 has undercounted these, and still must. Since version 12 allocations pay for cycles.
+ */
 static void rehashes_and_cycles_are_counted(void **state)
 {
     static const char cycles[] = WHOLE_CYCLES
@@ -223,7 +224,9 @@ static void rehashes_and_cycles_are_counted(void **state)
         }
     }
     version = 10;
-    assert_true(run_with_seed(state, cycles, 0).steps + 200000 < steps);
+    assert_int_equal(run_with_seed(state, cycles, 0).steps, steps);
+    version = 11;
+    assert_true(run_with_seed(state, cycles, 0).steps > steps + 200000);
     version = KV_MACHINE_VERSION;
     /* A table that grows, or a queue that is half full, pays for its rehashes by its keys. */
     expect(state, "local t = {} for i = 1, 20000 do t[-i] = 1 end", "");
@@ -314,7 +317,8 @@ static void counts_never_change(void **state)
         "  local text = cjson.encode({v, math.sin(v), tostring(k)}):gsub('%d+', '<%0>') "
         "  cmsgpack.unpack(cmsgpack.pack({text, struct.pack('d', v)})) end "
         "return order";
-    static const uint64_t steps[KV_MACHINE_VERSION + 1] = {[10] = 993600, [11] = 993800};
+    static const uint64_t steps[KV_MACHINE_VERSION + 1] = {
+        [10] = 993600, [11] = 993800, [12] = 993600};
 
     for (version = 10; version <= KV_MACHINE_VERSION; version++) {
         const struct run run = run_with_seed(state, script, 0);
