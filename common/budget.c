@@ -86,6 +86,14 @@ bool kv_budget_fits_write(uint64_t bytes)
     return bytes * KV_REQUEST_COPIES <= kv_budget_free();
 }
 
+uint64_t kv_budget_read_room(uint64_t write_bytes)
+{
+    const uint64_t kept = write_bytes > command_reserve() ? write_bytes : command_reserve();
+
+    /* The last quarter is for the packed reply, and for other clients. */
+    return less(kv_budget_free(), kept) / 4 * 3;
+}
+
 uint64_t kv_budget_store_share(void)
 {
     const uint64_t share = less(limit, KV_BUDGET_BESIDE_BYTES + limit / KV_BUDGET_BESIDE_SHARE);

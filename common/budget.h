@@ -56,6 +56,9 @@ bool kv_budget_is_tight(void);
 bool kv_budget_is_critical(void);
 /* Tells whether enough is free for the copies of a write on its way through the log. */
 bool kv_budget_fits_write(uint64_t bytes);
+/* Returns the bytes that one read outside the log may take now, without its packed reply. At least
+ * write_bytes stay free. */
+uint64_t kv_budget_read_room(uint64_t write_bytes);
 /* Tells whether the process has had almost no work for some seconds. Then each module frees the
  * memory that it keeps only for speed, at its next tick. */
 bool kv_budget_is_idle(void);

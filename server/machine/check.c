@@ -142,7 +142,8 @@ void kv_machine_check_invariants(const struct kv_machine *machine)
 {
     struct kv_tree_cursor cursor;
     const size_t mark = kv_copies_mark(&machine->store.copies);
-    uint64_t data_bytes = 0, weight = 0;
+    uint64_t data_bytes = 0;
+    struct kv_weight weight = {0};
     uint64_t members = 0;
     uint64_t hash = 0;
     uint64_t n_due = 0, n_leased = 0;
@@ -174,7 +175,7 @@ void kv_machine_check_invariants(const struct kv_machine *machine)
         }
         check_life(machine, record, &n_due, &n_leased);
         data_bytes += kv_record_data_bytes(record);
-        weight += kv_weight_of(record);
+        kv_weight_add(&weight, record);
         hash += kv_record_hash(record);
         if (record->is_large) {
             members += check_large(machine, record);
@@ -189,7 +190,8 @@ void kv_machine_check_invariants(const struct kv_machine *machine)
     KV_ASSERT(n_due == kv_deadlines_count(&machine->store));
     KV_ASSERT(n_leased == kv_tree_count(&machine->store.lease_keys));
     KV_ASSERT(data_bytes == machine->store.data_bytes);
-    KV_ASSERT(weight == machine->store.weight);
+    KV_ASSERT(weight.bytes == machine->store.weight.bytes);
+    KV_ASSERT(weight.excess_bytes == machine->store.weight.excess_bytes);
     KV_ASSERT(hash == machine->store.state_hash);
     /* C3: the index holds each live member once; what ended and waits to be freed is in it, too. */
     KV_ASSERT(kv_tree_count(&machine->store.scores) >= members);

@@ -90,6 +90,7 @@ bool kv_machine_execute(struct kv_machine *machine,
     if (answered) {
         kv_wait_serve(machine);
     }
+    kv_machine_update_data_room(machine);
     return answered;
 }
 
@@ -158,6 +159,7 @@ void kv_machine_end(struct kv_machine *machine)
 
     kv_machine_expire(machine, KV_EXPIRE_PIECES);
     kv_machine_serve_rest(machine);
+    kv_machine_update_data_room(machine);
     kv_quotas_count(&machine->store.quotas, NULL, &machine->store.tree, machine->count_per_entry);
     kv_shards_count(machine->store.shards, &machine->store.tree, machine->count_per_entry);
     limits = (struct kv_history_limits){

@@ -9,6 +9,7 @@
 #include "server/machine/memory.h"
 
 #include "server/machine/machine.h"
+#include "server/machine/state/allowance.h"
 #include "server/machine/state/internal.h"
 
 enum {
@@ -239,9 +240,16 @@ void kv_machine_memory_get(const struct kv_machine *machine, struct kv_machine_m
         .pinned_bytes = pinned,
         .slack_bytes = slack,
         .excess_slack_bytes = slack > slack_max ? slack - slack_max : 0,
-        .counted_bytes = kv_machine_used_bytes(machine) + history->oldest_bytes,
+        .counted_bytes = kv_machine_weighed_bytes(machine) + history->oldest_bytes,
         .has_dead = store->dropped.n > 0 || kv_history_has_dead(history),
     };
+}
+
+uint64_t kv_machine_borrower_bytes(const struct kv_machine *machine)
+{
+    const uint64_t loan = kv_allowance_loan(machine);
+
+    return loan > 0 ? kv_allowance_bytes(&machine->settings) + loan : 0;
 }
 
 int kv_machine_open_stand_in(struct kv_machine *former, struct kv_machine **ret_machine)

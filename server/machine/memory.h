@@ -16,12 +16,16 @@ struct kv_machine_memory {
     uint64_t pinned_bytes;       /* of what is gone: held for views, or not yet freed */
     uint64_t slack_bytes;        /* of the slabs, which no piece uses */
     uint64_t excess_slack_bytes; /* of these: a defragmentation is due to give them back */
-    uint64_t counted_bytes;      /* what the data limit counts of it all */
+    uint64_t counted_bytes;      /* what memory-room counts of it all */
     bool
         has_dead; /* history was cut or a collection has ended, and their memory is not yet freed */
 };
 /* Takes constant time. */
 void kv_machine_memory_get(const struct kv_machine *machine, struct kv_machine_memory *ret_memory);
+
+/* Returns the memory that the next write may take if it borrows some (state/allowance.h), else 0.
+ * Readers and views must leave so much free. */
+uint64_t kv_machine_borrower_bytes(const struct kv_machine *machine);
 
 /* Moves records and tree nodes out of blocks that are partly empty, if that is due. Does about so
  * much work: a look at a pointer is 1. Runs between two commands, while the caller holds no pointer

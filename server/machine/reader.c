@@ -108,6 +108,22 @@ void kv_machine_reader_widen(struct kv_machine_reader *reader)
                   KV_REPLY_MEMORY_BYTES_MAX * (KV_WHOLE_BYTES_MAX / KV_REPLY_BYTES_DEFAULT));
 }
 
+void kv_machine_reader_grant(struct kv_machine_reader *reader, uint64_t bytes)
+{
+    kv_allowance_grant(&reader->machine, bytes);
+}
+
+bool kv_machine_reader_lacks_memory(const struct kv_machine_reader *reader)
+{
+    return reader->machine.store.held.was_exceeded;
+}
+
+bool kv_machine_reader_uses_grant(const struct kv_machine_reader *reader)
+{
+    return kv_held_bytes(&reader->machine.store.held) >
+           kv_allowance_bytes(&reader->machine.settings);
+}
+
 void kv_machine_reader_set_time(struct kv_machine_reader *reader, int64_t now_ms)
 {
     kv_machine_set_read_time(&reader->machine, now_ms);

@@ -16,6 +16,13 @@ int kv_machine_reader_open(struct kv_machine *machine,
                            struct kv_machine_reader **ret_reader) KV_MUST_CHECK;
 /* Raises its limits to KV_WHOLE_ELEMENTS_MAX and KV_WHOLE_BYTES_MAX, before the first read. */
 void kv_machine_reader_widen(struct kv_machine_reader *reader);
+/* Lets its reads take so many bytes, if that is more than their allowance. Also while one has
+ * paused. */
+void kv_machine_reader_grant(struct kv_machine_reader *reader, uint64_t bytes);
+/* Tells whether a part of the running read was refused for its memory. */
+bool kv_machine_reader_lacks_memory(const struct kv_machine_reader *reader);
+/* Tells whether it holds more than its allowance. */
+bool kv_machine_reader_uses_grant(const struct kv_machine_reader *reader);
 /* As kv_machine_set_read_time(). */
 void kv_machine_reader_set_time(struct kv_machine_reader *reader, int64_t now_ms);
 /* Makes a read that has paused (common/fiber.h) fail at its next element. */

@@ -51,6 +51,24 @@ static Kv__ConfigSet *add_setting(struct founding *founding, const char *name, u
     return set;
 }
 
+/* The allowance of the very next write depends on it. */
+static void add_memory_room(const struct kv_node *node, uint32_t version, struct founding *founding)
+{
+    const uint64_t room = version >= KV_MEMORY_ROOM_VERSION ? kv_node_memory_room(node) : 0;
+
+    if (room != 0) {
+        add_setting(founding, "memory-room", room)->at_bootstrap = false;
+    }
+}
+
+bool kv_node_propose_version(struct kv_node *node, uint32_t version)
+{
+    struct founding entry = {0};
+
+    add_memory_room(node, version, &entry);
+    return kv_node_propose_requests(node, version, entry.requests, entry.n_requests);
+}
+
 /* The log sets them, because the machine's own defaults are those of all older clusters. So an
  * upgrade never makes stored keys a cache. */
 static void
@@ -69,6 +87,7 @@ add_new_settings(const struct kv_node *node, uint32_t version, struct founding *
         add_setting(founding, "cache-prefix", 0)->text =
             kv_proto_of_slice(kv_slice_str(node->options.cache_prefix));
     }
+    add_memory_room(node, version, founding);
 }
 
 bool kv_node_propose_first_version(struct kv_node *node, uint32_t version)

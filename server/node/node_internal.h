@@ -216,7 +216,7 @@ struct kv_cache_report {
 };
 
 struct kv_node_memory {
-    uint64_t proposed_room;     /* the setting data-room, as this node proposed it last */
+    uint64_t proposed_room;     /* memory-room or data-room, as this node proposed it last */
     uint64_t again_ms;          /* another one is proposed no earlier, unless that one is applied */
     uint64_t pin_room_bytes;    /* of the store's share: left free for what a snapshot keeps */
     uint64_t pin_room_until_ms; /* then it is halved, unless it is needed before */
@@ -510,13 +510,13 @@ bool kv_node_propose_requests(struct kv_node *node,
                               uint32_t version,
                               const Kv__Request *requests,
                               size_t n);
-/* Proposes an empty entry that makes the machine's version active. False: not now. */
-bool kv_node_propose_version(struct kv_node *node, uint32_t version);
 /* --- node_memory.c --- */
 /* Begins each turn. False: the node has ended. */
 bool kv_node_memory_turn(struct kv_node *node);
 /* A part of it (node_packing.c). True: the next turn has more to do. */
 bool kv_node_packing_turn(struct kv_node *node);
+/* Returns the weight that fills the store's share of this node's memory; 0: that has no limit. */
+uint64_t kv_node_memory_room(const struct kv_node *node);
 /* The leader logs how much data its memory holds. */
 void kv_node_data_room_turn(struct kv_node *node);
 /* Leader: proposes an entry that cuts aged history, if no other entry has come for so long. */
@@ -542,6 +542,8 @@ void kv_node_memory_report(const struct kv_node *node, struct kv_memory_report *
 /* Reports the reads of cache keys, if a report is due. Not while the machine is paused. */
 void kv_node_cache_turn(struct kv_node *node);
 /* --- node_bootstrap.c --- */
+/* Proposes an entry that makes the machine's version active. False: not now. */
+bool kv_node_propose_version(struct kv_node *node, uint32_t version);
 /* As kv_node_propose_version() for the first version of a cluster, with the settings of new ones.
  */
 bool kv_node_propose_first_version(struct kv_node *node, uint32_t version);

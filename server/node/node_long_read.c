@@ -5,10 +5,12 @@
  * The worker has up to two reads, each on a fiber, and runs a slice of each in turn. Only one of
  * them may take more than KV_READ_SLICES_MAX slices. The other one is then given up, and begins
  * again when the first has ended. So slow reads delay only each other, and only one takes much
- * memory. All wait in the list of KV_OP_LONG_READ. */
+ * memory: the slow read may exceed its allowance, up to the node's free memory. All wait in the
+ * list of KV_OP_LONG_READ. */
 #include "common/fiber.h"
 #include "common/reached.h"
 #include "proto/pack.h"
+#include "server/machine/memory.h"
 #include "server/machine/reader.h"
 #include "server/node/node_internal.h"
 
@@ -32,17 +34,27 @@ struct kv_node_long_read {
     struct kv_fiber *fiber;
     unsigned n_slices;
     bool is_slow;      /* it is the one that may take any number of slices */
+    bool uses_grant;   /* its result has needed more than the allowance */
     bool is_abandoned; /* it only runs to its end */
 };
 
 /* ---------------------------------------------------------------- on the worker */
 
+/* Tells whether the read must begin again as the slow one, which gets more memory. */
+static bool needs_grant(const struct kv_node_long_read *read)
+{
+    return !read->is_slow && kv_machine_reader_lacks_memory(read->reader);
+}
+
 static void on_reply(void *arg, Kv__Reply *reply)
 {
     struct kv_node_long_read *read = arg;
     const uint64_t room = kv_budget_room();
-    const size_t size = read->is_abandoned ? 0 : kv_proto_size(&reply->base);
+    size_t size;
 
+    read->is_abandoned |= needs_grant(read);
+    read->uses_grant = !read->is_abandoned && kv_machine_reader_uses_grant(read->reader);
+    size = read->is_abandoned ? 0 : kv_proto_size(&reply->base);
     /* The reply only refers to the values, and may name one many times. */
     if (read->is_abandoned || size > room) {
         return;
@@ -126,6 +138,14 @@ static bool has_slow_read(const struct kv_node *node)
     return false;
 }
 
+static void set_slow(struct kv_node_long_read *read, bool is_slow)
+{
+    const uint64_t room = kv_budget_read_room(kv_machine_borrower_bytes(read->node->machine));
+
+    read->is_slow = is_slow;
+    kv_machine_reader_grant(read->reader, is_slow ? room : 0);
+}
+
 static bool is_unwanted(const struct kv_op *op)
 {
     return op->listener && atomic_load_explicit(&op->listener->has_gone, memory_order_relaxed);
@@ -141,6 +161,12 @@ static void finish(struct kv_node *node, struct kv_node_long_read *read)
         kv_node_fail_unfit(node, op);
     } else if (read->is_abandoned && !kv_budget_is_critical()) {
         op->is_slow = true;
+    } else if (!read->has_memory && read->uses_grant) {
+        /* Not BUSY: clients would repeat a read that may never fit. */
+        kv_node_fail(node,
+                     op,
+                     KV_TOO_LARGE,
+                     "the answer exceeds the node's free memory: read it in pieces, or add memory");
     } else if (!read->has_memory) {
         kv_node_fail(node, op, KV_BUSY, "no memory for the answer now");
     } else if (kv_node_count_again(node, op, read->code)) {
@@ -157,13 +183,15 @@ static void finish(struct kv_node *node, struct kv_node_long_read *read)
 static bool may_go_on(struct kv_node *node, struct kv_node_long_read *read)
 {
     if (read->is_abandoned || !read->op || is_unwanted(read->op) || kv_budget_is_critical() ||
-        kv_node_must_end_views(node)) {
+        kv_node_must_end_views(node) || needs_grant(read)) {
         return false;
     }
     if (++read->n_slices < KV_READ_SLICES_MAX) {
         return true;
     }
-    read->is_slow = read->is_slow || !has_slow_read(node);
+    if (!has_slow_read(node)) {
+        set_slow(read, true);
+    }
     return read->is_slow;
 }
 
@@ -214,7 +242,7 @@ static bool start(struct kv_node *node, struct kv_op *op)
     read->node = node;
     read->op = op;
     read->machine = node->machine;
-    read->is_slow = op->is_slow;
+    set_slow(read, op->is_slow);
     read->job.run = run_slice;
     read->job.done = slice_done;
     node->n_long_reads++;

@@ -47,23 +47,28 @@ static uint64_t pin_bytes_spared(void)
     return kv_budget_bound(KV_PIN_BYTES_MAX, KV_BUDGET_BUFFER_SHARE);
 }
 
-static bool views_exceed_share(const struct kv_node *node)
+/* Tells whether views take the store beyond its share, less the bytes that a write may need of it.
+ */
+static bool views_exceed_share(const struct kv_node *node, uint64_t write_bytes)
 {
     struct kv_machine_memory memory;
 
     kv_machine_memory_get(node->machine, &memory);
     return memory.pinned_bytes + node->memory.unpacked_bytes > pin_bytes_spared() &&
-           less(memory.bytes, pin_bytes_spared()) > kv_budget_store_share();
+           less(memory.bytes, pin_bytes_spared()) + write_bytes > kv_budget_store_share();
 }
 
 bool kv_node_must_end_views(const struct kv_node *node)
 {
-    return node->memory.must_drop_state || (kv_budget_is_tight() && views_exceed_share(node));
+    const uint64_t write_bytes = kv_machine_borrower_bytes(node->machine);
+
+    return node->memory.must_drop_state || (kv_budget_is_tight() && views_exceed_share(node, 0)) ||
+           (kv_budget_free() < write_bytes && views_exceed_share(node, write_bytes));
 }
 
 void kv_node_slow_for_views(struct kv_node *node, uint64_t elements)
 {
-    if (node->n_views > 0 && views_exceed_share(node)) {
+    if (node->n_views > 0 && views_exceed_share(node, 0)) {
         const uint64_t now_ns = kv_node_now_ns(node);
         const uint64_t until_ns =
             kv_max_u64(node->memory.slowed_until_ns, now_ns) + elements * SLOWED_ELEMENT_NS;
@@ -121,12 +126,9 @@ static void narrow_pin_room_if_unused(struct kv_node *node, uint64_t pinned_byte
     }
 }
 
-/* ---------------------------------------------------------------- the setting data-room */
+/* ---------------------------------------------------------------- memory-room and data-room */
 
-/* Returns how many counted bytes fill the store's share, or 0 if data-limit is lower than that. */
-static uint64_t data_room_of(const struct kv_node *node,
-                             const struct kv_machine_memory *memory,
-                             uint64_t data_limit)
+static uint64_t memory_room_of(const struct kv_node *node, const struct kv_machine_memory *memory)
 {
     const uint64_t share = kv_budget_store_share() - node->memory.pin_room_bytes;
     const uint64_t bytes =
@@ -146,45 +148,69 @@ static uint64_t data_room_of(const struct kv_node *node,
      */
     room = room < share ? room : share;
     room = room > KV_DATA_ROOM_BYTES_MIN ? room : KV_DATA_ROOM_BYTES_MIN;
-    room = room < KV_DATA_BYTES_MAX ? room : KV_DATA_BYTES_MAX;
-    return data_limit != 0 && room >= data_limit ? 0 : room;
+    return room < KV_DATA_BYTES_MAX ? room : KV_DATA_BYTES_MAX;
 }
 
-/* It rises later than it falls, so that it does not follow each block that comes and goes. */
+uint64_t kv_node_memory_room(const struct kv_node *node)
+{
+    struct kv_machine_memory memory;
+
+    kv_machine_memory_get(node->machine, &memory);
+    return memory_room_of(node, &memory);
+}
+
+/* A room rises later than it falls, so that it does not follow each block that comes and goes. */
+static bool is_far_from(uint64_t present, uint64_t room, bool has_dead)
+{
+    const uint64_t step = present / KV_DATA_ROOM_STEPS;
+
+    return room > present + 4 * step || (room + step < present && !has_dead);
+}
+
 static bool must_change(const struct kv_machine_settings *settings, uint64_t room, bool has_dead)
 {
     const uint64_t limit = kv_settings_data_limit(settings);
-    const uint64_t step = limit / KV_DATA_ROOM_STEPS;
 
-    if (room == 0 || limit == 0) {
-        return room != settings->data_room_bytes;
-    }
-    return room > limit + 4 * step || (room + step < limit && !has_dead);
+    return room == 0 || limit == 0 ? room != settings->data_room_bytes
+                                   : is_far_from(limit, room, has_dead);
 }
 
 void kv_node_data_room_turn(struct kv_node *node)
 {
     const struct kv_machine_settings *settings = kv_machine_settings_of(node->machine);
     const uint64_t limit = kv_settings_data_limit(settings);
+    const char *name = "data-room";
+    uint64_t present = settings->data_room_bytes;
     struct kv_machine_memory memory;
-    uint64_t room, now_ms;
+    uint64_t memory_room, room, wanted, now_ms;
+    bool is_due;
 
-    if (settings->version < 11 || kv_node_is_paused(node)) {
+    if (settings->version < KV_WEIGHT_VERSION || kv_node_is_paused(node)) {
         return;
     }
     kv_machine_memory_get(node->machine, &memory);
-    room = data_room_of(node, &memory, settings->data_bytes);
-    if (!must_change(settings, room, memory.has_dead)) {
+    memory_room = memory_room_of(node, &memory);
+    wanted = room = kv_machine_data_room_in(node->machine, settings->version, memory_room);
+    is_due = must_change(settings, room, memory.has_dead);
+    /* While memory-room is set, the machine derives data-room from it. */
+    if (settings->version >= KV_MEMORY_ROOM_VERSION &&
+        memory_room + settings->memory_room_bytes > 0) {
+        name = "memory-room";
+        present = settings->memory_room_bytes;
+        wanted = memory_room;
+        is_due = is_due || is_far_from(present, wanted, memory.has_dead);
+    }
+    if (!is_due) {
         return;
     }
     now_ms = kv_node_now_ns(node) / 1000000;
-    if (settings->data_room_bytes != node->memory.proposed_room && now_ms < node->memory.again_ms) {
+    if (present != node->memory.proposed_room && now_ms < node->memory.again_ms) {
         return;
     }
-    if (!kv_node_propose_setting(node, "data-room", room, false)) {
+    if (!kv_node_propose_setting(node, name, wanted, false)) {
         return;
     }
-    node->memory.proposed_room = room;
+    node->memory.proposed_room = wanted;
     node->memory.again_ms = now_ms + KV_TIME_LOG_MS;
     /* Far from the limit it takes nothing from anybody. */
     if (room != 0 && (limit == 0 || room < limit) && memory.counted_bytes > room / 2) {

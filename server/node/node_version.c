@@ -1,8 +1,9 @@
 /* The machine's active version (server/machine/state/state.h): part of the state, so that all
- * members give an entry the same meaning whatever they know besides. It rises by an empty entry
+ * members give an entry the same meaning whatever they know besides. It rises by an entry
  * with the next number, which the leader proposes when every member has said that it knows it, but
  * for those that an operator gives up. An entry with a lower stamp behind it runs as the active
  * version, so a race of leaders decides nothing. */
+#include "common/format.h"
 #include "common/reached.h"
 #include "proto/entry.h"
 #include "proto/gates.h"
@@ -196,6 +197,59 @@ static bool is_held(const struct kv_node *node)
            kv_machine_has_key(node->machine, kv_slice_str(KV_UPGRADE_HOLD_KEY));
 }
 
+/* Returns the version after the active one, if the members know a newer one. Version 11 counts some
+ * keys twice as high as versions 10 and 12, so its first entry could evict the cache. */
+static uint32_t successor(const struct kv_node *node, uint32_t known)
+{
+    const uint32_t next = kv_machine_version(node->machine) + 1;
+
+    return next == KV_WEIGHT_VERSION && known > next ? KV_MEMORY_ROOM_VERSION : next;
+}
+
+/* Tells whether the successor would leave the store nearly full, by a higher count or a lower
+ * limit. If so, the text says why. */
+static bool lacks_room(const struct kv_node *node, uint32_t known, char text[KV_LACKS_BYTES])
+{
+    const struct kv_machine *machine = node->machine;
+    const uint32_t active = kv_machine_version(machine), next = successor(node, known);
+    uint64_t held, room, limit;
+
+    if (active + 1 != KV_WEIGHT_VERSION || known <= active) {
+        return false;
+    }
+    held = kv_machine_held_bytes_in(machine, next);
+    room = kv_machine_data_room_in(machine, next, kv_node_memory_room(node));
+    limit = room != 0 ? room : kv_machine_settings_of(machine)->data_bytes;
+    if (limit == 0 || held <= limit - limit / KV_CACHE_HISTORY_SHARE) {
+        return false;
+    }
+    if (room != 0) {
+        kv_format(text,
+                  KV_LACKS_BYTES,
+                  "the data has %llu MiB, and the node's memory is for %llu MiB: add memory, "
+                  "delete data, or set data-limit below that",
+                  held / KV_MIB,
+                  room / KV_MIB);
+        return true;
+    }
+    kv_format(text,
+              KV_LACKS_BYTES,
+              "version %" PRIu32 " would count %" PRIu64
+              " %% of data-limit: run kvd %s or newer on all members",
+              next,
+              100 * held / limit,
+              kv_machine_release(KV_MEMORY_ROOM_VERSION));
+    return held > kv_machine_held_bytes_in(machine, active);
+}
+
+/* Returns the successor, or 0 while the store lacks room for it. */
+static uint32_t successor_with_room(const struct kv_node *node, uint32_t known)
+{
+    char unused[KV_LACKS_BYTES];
+
+    return lacks_room(node, known, unused) ? 0 : successor(node, known);
+}
+
 /* The version that the next entry is to make active; 0: none. */
 static uint32_t next_version(const struct kv_node *node)
 {
@@ -208,7 +262,7 @@ static uint32_t next_version(const struct kv_node *node)
     }
     for (const struct kv_op *op = node->lists[KV_OP_UPGRADE].first; op; op = op->next) {
         if (known_by_all(node, without_of(op)) > version) {
-            return version + 1;
+            return successor_with_room(node, known_by_all(node, without_of(op)));
         }
     }
     /* Nothing older than the first members has ever been one: there is nothing to go back to. */
@@ -216,7 +270,7 @@ static uint32_t next_version(const struct kv_node *node)
         return known;
     }
     return known > version && wait_ms(node) == 0 && who_is_away(node) == 0 && !is_held(node)
-               ? version + 1
+               ? successor_with_room(node, known)
                : 0;
 }
 
@@ -240,13 +294,25 @@ static void finish_upgrade(struct kv_node *node, struct kv_op *op)
 
 static void finish_upgrades(struct kv_node *node)
 {
+    const uint32_t version = kv_machine_version(node->machine);
+    const bool may_be_rising = node->replica_status.applied_index < node->led_index ||
+                               (node->rise_term == node->led_term && node->rise_version > version);
     struct kv_op *op = node->lists[KV_OP_UPGRADE].first;
+    char text[KV_LACKS_BYTES];
 
     while (op) {
         struct kv_op *next = op->next;
+        const uint32_t known = known_by_all(node, without_of(op));
 
-        if (kv_machine_version(node->machine) >= known_by_all(node, without_of(op))) {
+        if (version >= known) {
             finish_upgrade(node, op);
+        } else if (!may_be_rising && lacks_room(node, known, text)) {
+            kv_node_fail(node,
+                         op,
+                         KV_CONDITION_FAILED,
+                         "the cluster stays at machine version %" PRIu32 ": %s",
+                         version,
+                         text);
         }
         op = next;
     }
@@ -349,6 +415,8 @@ void kv_node_upgrade_waits(const struct kv_node *node, char *text, size_t size)
             text, size, "%s", kv_node_say_who_lacks(node, lacks, version + 1, lacks_text));
     } else if (away != 0) {
         (void)snprintf(text, size, "node %" PRIu64 " is not connected", away);
+    } else if (lacks_room(node, known_by_all(node, NULL), lacks_text)) {
+        (void)snprintf(text, size, "%s", lacks_text);
     } else if (is_held(node)) {
         (void)snprintf(text, size, "held; `kvctl cluster upgrade` does it now");
     } else {

@@ -213,11 +213,6 @@ bool kv_node_propose_own(struct kv_node *node, const Kv__Request *request)
     return kv_node_propose_requests(node, kv_node_stamp(node), &own, 1);
 }
 
-bool kv_node_propose_version(struct kv_node *node, uint32_t version)
-{
-    return kv_node_propose_requests(node, version, NULL, 0);
-}
-
 /* False: not now. */
 static bool propose_batch(struct kv_node *node, const struct batch *batch)
 {

@@ -1,18 +1,19 @@
 """The largest forms of data commands, on a node with little memory: each is done, or is refused
 with its reason. capped.Cluster checks at its end that the node has stayed within its limit."""
 
+import contextlib
 import re
 
 import pytest
 
 import capped
 from ended import SANITIZE
-from kvcluster import MIB
-from resp import encode
+from kvcluster import MIB, kv
+from resp import ask, encode
 
 pytestmark = pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer has its own memory")
 
-REFUSAL = re.compile(rb"-OOM|data-limit|reply-limit")
+REFUSAL = re.compile(rb"-OOM|data-limit|reply-limit|free memory")
 
 
 def with_many(n):
@@ -72,3 +73,28 @@ def test_done_or_refused(tmp_path, batches, fits, most, depth):
                 assert bool(errors) == (n == most), errors[:3]
                 assert [pair for pair in errors if not REFUSAL.search(pair[1])] == []
                 assert client.call("FLUSHALL") == client.call("SET", "k", 1) == b"+OK\r\n"
+
+
+def test_copies_of_long_members_stop_at_the_memory(tmp_path):
+    """They take twice what data-limit counts, and come faster than the leader can react."""
+    with capped.Cluster(tmp_path, 512 * MIB, nodes=1, options=["--max-data-bytes=250MiB"]) as c:
+        with c.nodes[1].redis() as client:
+            assert client.call("ZADD", "z", 1, b"m" * (4 * MIB)) == b":1\r\n"
+        with contextlib.closing(c.nodes[1].client()) as client:
+            for i in range(64):
+                client.send_request(copy=kv.Copy(key=b"z", to=b"%d" % i), deadline_ms=60000)
+            codes = [client.receive().code for _ in range(64)]
+        assert 24 <= codes.count(kv.OK) <= 32 and codes[-1] == kv.NO_SPACE
+
+
+def test_a_read_takes_free_memory_and_a_write_the_unused_room(tmp_path):
+    heap = "local s, t = ('x'):rep(1e6), {} for i = 1, 60 do t[i] = s .. i end return #t"
+    with capped.Cluster(tmp_path, 384 * MIB, nodes=1) as cluster:
+        with cluster.nodes[1].redis() as client:
+            sha1 = client.call("SCRIPT", "LOAD", heap).split()[1]
+            read, write = ("EVALSHA_RO", sha1, 0), ("EVALSHA", sha1, 0)
+            assert client.call(*read) == client.call(*write) == b":60\r\n"
+            assert client.call("SET", "s", bytes(MIB)) == b"+OK\r\n"
+            assert ask(client, [("COPY", "s", i) for i in range(150)])[-1].startswith(b"-OOM")
+            assert b"command-memory" in client.call(*write)
+            assert client.call(*read) == b":60\r\n"

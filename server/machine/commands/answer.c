@@ -414,6 +414,8 @@ bool kv_machine_answer(struct kv_machine *machine,
     machine->is_in_command = machine->store.counts_lookups = false;
     machine->store.cache.read_scope = (struct kv_cache_scope){0};
     machine->store.writer = KV_WRITER_NONE;
+    /* The read worker may have more memory for it. */
+    machine->store.gave_up |= machine->store.is_trial && machine->store.held.was_exceeded;
     if (machine->engine) {
         /* A reader that was stopped has no work left. */
         kv_script_end_command(machine->engine,

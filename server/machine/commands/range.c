@@ -185,13 +185,16 @@ static const struct kv_record *look_readable(const struct kv_machine *machine,
     return record;
 }
 
-/* A page ends at the allowance, as it does at the limit of a reply. */
-static bool holds_too_much(const struct kv_machine *machine, const struct query *query, size_t n)
+/* A page ends at the allowance, as it does at the limit of a reply. The client of a widened reader
+ * cannot ask for the next page, so that read lacks memory. */
+static bool holds_too_much(struct kv_machine *machine, const struct query *query, size_t n)
 {
-    const struct kv_held *held = &machine->store.held;
+    struct kv_held *held = &machine->store.held;
+    const bool ends = !query->range->count_only &&
+                      kv_held_bytes(held) + n * KV_HELD_ELEMENT_BYTES > held->max_bytes;
 
-    return !query->range->count_only &&
-           kv_held_bytes(held) + n * KV_HELD_ELEMENT_BYTES > held->max_bytes;
+    held->was_exceeded |= ends && machine->narrow_elements > 0;
+    return ends;
 }
 
 /* Fills machine->kvs (unless count_only) with what the query finds, at least one key when there is

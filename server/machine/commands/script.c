@@ -115,14 +115,34 @@ int kv_work_on_scripts(struct kv_machine *machine, struct kv_answer *answer)
         machine, kv_scripts_place(machine->scripts, KV_SCRIPTS_KINDS) / COPIED_PER_ELEMENT, answer);
 }
 
+/* Returns how many bytes the table may have with the item. Passing items have a lower bound of
+ * their own, because they take room from the data although no client has asked for that. */
+static uint64_t table_bytes_max(const struct kv_machine *machine,
+                                const struct kv_scripts_item *item)
+{
+    const struct kv_scripts *scripts = machine->scripts;
+    const uint64_t most = kv_allowance_part(&machine->settings, KV_ALLOWANCE_SCRIPTS);
+    const size_t n = kv_scripts_place(scripts, KV_SCRIPTS_KINDS);
+    uint64_t bytes = kv_allowance_part(&machine->settings, KV_ALLOWANCE_PASSING);
+
+    if (!kv_scripts_is_passing(item)) {
+        return most;
+    }
+    for (size_t i = 0; i < n && bytes < most; i++) {
+        const struct kv_scripts_item *other = kv_scripts_at(scripts, i);
+
+        bytes += kv_scripts_is_passing(other) ? 0 : kv_scripts_cost(other);
+    }
+    return kv_min_u64(bytes, most);
+}
+
 static bool has_room(const struct kv_machine *machine, const struct kv_scripts_item *item)
 {
     const struct kv_scripts *scripts = machine->scripts;
     const bool is_text = item->kind == KV_SCRIPTS_SCRIPT || item->kind == KV_SCRIPTS_LIBRARY;
 
     return kv_scripts_place(scripts, KV_SCRIPTS_FUNCTION) + is_text <= KV_LUA_STORED_MAX &&
-           kv_scripts_bytes(scripts) + kv_scripts_cost(item) <=
-               kv_allowance_part(&machine->settings, KV_ALLOWANCE_SCRIPTS);
+           kv_scripts_bytes(scripts) + kv_scripts_cost(item) <= table_bytes_max(machine, item);
 }
 
 static int refuse_full(const struct kv_machine *machine, struct kv_answer *answer)

@@ -275,7 +275,7 @@ int kv_loader_base(struct kv_machine_loader *loader,
     kv_quotas_note(&machine->store.quotas, record, 1);
     kv_shards_note(machine->store.shards, NULL, record, 1);
     machine->store.data_bytes += kv_record_data_bytes(record);
-    machine->store.weight += kv_weight_of(record);
+    kv_weight_add(&machine->store.weight, record);
     machine->store.state_hash += kv_record_hash(record);
     loader->unnamed_hash += is_later ? kv_record_name_hash(record) : 0;
     loader->read.base++;

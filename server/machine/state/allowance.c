@@ -8,14 +8,38 @@ enum { SPARE_SHARE = 8 };
 /* Of the data limit: a node whose store is full keeps so much free (common/budget.h). */
 enum { LIMIT_SHARE = 8 };
 
+static uint64_t less(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
+/* Returns the data limit that the allowance follows. A derived data-room changes with each write,
+ * and an engine drops its images whenever its bounds change. */
+static uint64_t steady_limit(const struct kv_machine_settings *settings)
+{
+    const uint64_t room = settings->memory_room_bytes;
+
+    if (room == 0) {
+        return kv_settings_data_limit(settings);
+    }
+    return settings->data_bytes == 0 ? room : kv_min_u64(settings->data_bytes, room);
+}
+
+/* Returns how much memory-room exceeds data-limit. */
+static uint64_t surplus(const struct kv_machine_settings *settings)
+{
+    return less(settings->memory_room_bytes, steady_limit(settings));
+}
+
 static uint64_t allowance_up_to(const struct kv_machine_settings *settings, uint64_t most)
 {
-    const uint64_t share = kv_settings_data_limit(settings) / LIMIT_SHARE;
+    const uint64_t limit = steady_limit(settings);
+    const uint64_t share = limit / LIMIT_SHARE;
 
     if (settings->version < 11) {
         return UINT64_MAX;
     }
-    if (kv_settings_data_limit(settings) == 0) {
+    if (limit == 0) {
         return most;
     }
     return share > KV_ALLOWANCE_BYTES_MIN ? kv_min_u64(share, most) : KV_ALLOWANCE_BYTES_MIN;
@@ -32,17 +56,24 @@ part_of(const struct kv_machine_settings *settings, enum kv_allowance_part part)
 {
     static const struct {
         uint64_t divisor, most;
+        bool gets_surplus;
     } parts[] = {
-        [KV_ALLOWANCE_WRITTEN] = {2, KV_COMMAND_WRITTEN_BYTES_MAX},
-        [KV_ALLOWANCE_FLOOD_WRITE] = {4ULL * KV_BATCH_COMMANDS_MAX, KV_FLOOD_WRITE_BYTES},
-        [KV_ALLOWANCE_COMPILING] = {2, KV_LUA_MEMORY_BYTES},
-        [KV_ALLOWANCE_IMAGES] = {4, KV_LUA_IMAGES_BYTES_MAX},
-        [KV_ALLOWANCE_SCRIPTS] = {4, KV_LUA_STORED_BYTES_MAX},
-        [KV_ALLOWANCE_WAITERS] = {4, KV_WAITERS_BYTES_MAX},
-        [KV_ALLOWANCE_ANSWERS] = {4, KV_SESSIONS_REPLY_BYTES_MAX},
+        [KV_ALLOWANCE_WRITTEN] = {2, KV_COMMAND_WRITTEN_BYTES_MAX, false},
+        [KV_ALLOWANCE_FLOOD_WRITE] = {4ULL * KV_BATCH_COMMANDS_MAX, KV_FLOOD_WRITE_BYTES, true},
+        [KV_ALLOWANCE_COMPILING] = {2, KV_LUA_MEMORY_BYTES, true},
+        [KV_ALLOWANCE_IMAGES] = {4, KV_LUA_IMAGES_BYTES_MAX, false},
+        [KV_ALLOWANCE_SCRIPTS] = {4, KV_LUA_STORED_BYTES_MAX, false},
+        [KV_ALLOWANCE_PASSING] = {4, KV_LUA_STORED_BYTES_MAX, false},
+        [KV_ALLOWANCE_WAITERS] = {4, KV_WAITERS_BYTES_MAX, true},
+        [KV_ALLOWANCE_ANSWERS] = {4, KV_SESSIONS_REPLY_BYTES_MAX, true},
     };
-    const uint64_t share = kv_allowance_bytes(settings) / parts[part].divisor;
+    const uint64_t more = parts[part].gets_surplus ? surplus(settings) : 0;
+    const uint64_t share = (kv_allowance_bytes(settings) + more) / parts[part].divisor;
 
+    /* The data limit counts stored scripts, and refuses those that do not fit. */
+    if (part == KV_ALLOWANCE_SCRIPTS && settings->version >= KV_MEMORY_ROOM_VERSION) {
+        return parts[part].most;
+    }
     return part == KV_ALLOWANCE_WRITTEN && settings->version >= 11
                ? share
                : kv_min_u64(share, parts[part].most);
@@ -60,13 +91,17 @@ static uint64_t flood_above(const struct kv_machine *machine, uint64_t least)
     const uint64_t limit = kv_settings_data_limit(&machine->settings);
     const uint64_t dropped = kv_machine_version(machine) >= 11 ? machine->store.dropped_bytes : 0;
     const uint64_t passing = machine->store.history.bytes + dropped;
-    uint64_t used;
+    uint64_t used, level;
 
     if (passing <= least || limit == 0) {
         return 0;
     }
     used = kv_machine_used_bytes(machine) + dropped;
-    return used > limit + least ? kv_min_u64(used - limit, passing) : 0;
+    /* Version 10 allows so much above the limit. */
+    level =
+        limit + kv_min_u64(less(surplus(&machine->settings), machine->store.weight.excess_bytes),
+                           KV_COMMAND_WRITTEN_BYTES_MAX);
+    return used > level + least ? kv_min_u64(used - level, passing) : 0;
 }
 
 static uint64_t full_allowance(const struct kv_machine *machine)
@@ -74,8 +109,27 @@ static uint64_t full_allowance(const struct kv_machine *machine)
     /* A widened reader has an arena of that many times the size. */
     const uint64_t times =
         machine->narrow_elements > 0 ? KV_WHOLE_BYTES_MAX / KV_REPLY_BYTES_DEFAULT : 1;
+    const uint64_t most = times * KV_ALLOWANCE_BYTES_MAX;
 
-    return allowance_up_to(&machine->settings, times * KV_ALLOWANCE_BYTES_MAX);
+    return kv_max_u64(allowance_up_to(&machine->settings, most),
+                      kv_min_u64(machine->granted_bytes, most));
+}
+
+uint64_t kv_allowance_loan(const struct kv_machine *machine)
+{
+    const struct kv_store *store = &machine->store;
+    const uint64_t room = machine->settings.memory_room_bytes;
+    const uint64_t own = kv_allowance_bytes(&machine->settings);
+    uint64_t used, reserved;
+
+    if (room == 0 || own >= KV_ALLOWANCE_BORROWING_BYTES_MAX) {
+        return 0;
+    }
+    used = kv_machine_weighed_bytes(machine) + store->history.oldest_bytes + store->dropped_bytes;
+    /* History alone fills the store of a small node. Such a node keeps this much more than the
+     * least allowance free for a command (common/budget.c). */
+    reserved = kv_min_u64(room / LIMIT_SHARE, less(KV_COMMAND_WRITTEN_BYTES_MAX, own));
+    return kv_min_u64(less(room + reserved, used), KV_ALLOWANCE_BORROWING_BYTES_MAX - own);
 }
 
 void kv_allowance_start(struct kv_machine *machine, bool is_write)
@@ -83,10 +137,21 @@ void kv_allowance_start(struct kv_machine *machine, bool is_write)
     const uint64_t all = full_allowance(machine);
     const uint64_t spare = all / SPARE_SHARE;
     const uint64_t flood = is_write && machine->entry_changed ? flood_above(machine, spare) : 0;
+    const uint64_t loan = is_write ? kv_allowance_loan(machine) : 0;
 
-    machine->store.held.max_bytes = all - kv_min_u64(flood, all - spare);
+    machine->store.held.max_bytes = all - kv_min_u64(flood, all - spare) + loan;
     machine->store.written_max = part_of(&machine->settings, KV_ALLOWANCE_WRITTEN);
     machine->store.held.is_shared = flood > 0;
+    if (is_write && machine->settings.memory_room_bytes != 0) {
+        machine->store.written_max =
+            kv_max_u64((all + loan) / 2, kv_min_u64(all + loan, KV_COMMAND_WRITTEN_BYTES_MAX));
+    }
+}
+
+void kv_allowance_grant(struct kv_machine *machine, uint64_t bytes)
+{
+    machine->granted_bytes = bytes;
+    machine->store.held.max_bytes = full_allowance(machine);
 }
 
 bool kv_allowance_was_short(const struct kv_machine *machine)

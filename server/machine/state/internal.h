@@ -55,6 +55,7 @@ struct kv_machine {
     bool may_overdraw;        /* the running command has begun a script with the flag allow-oom */
     uint64_t subscribed;      /* of the running entry */
     uint64_t narrow_elements; /* of a reader that is widened: the setting work-limit; else 0 */
+    uint64_t granted_bytes;   /* of a reader: kv_machine_reader_grant() */
     struct kv_caller caller;  /* of the running command; of a reader, for its life */
     bool is_asked;            /* this node's client, or a follower's, waits for that command */
     /* kv_machine_on_trial(); may be NULL. */
@@ -123,6 +124,10 @@ uint64_t kv_machine_live_bytes(const struct kv_machine *machine);
 uint64_t kv_machine_held_bytes(const struct kv_machine *machine);
 /* What counts against the data limit: live data, sessions with their answers, history. */
 uint64_t kv_machine_used_bytes(const struct kv_machine *machine);
+/* Returns what counts against memory-room: the same, with the whole weight of each key. */
+uint64_t kv_machine_weighed_bytes(const struct kv_machine *machine);
+/* Derives data-room from memory-room, if that is set. Runs after each request of the log. */
+void kv_machine_update_data_room(struct kv_machine *machine);
 /* What history may take. */
 uint64_t kv_machine_history_room(const struct kv_machine *machine);
 /* KV_NO_SPACE: a command has made the live data larger than before, and than the data limit. */

@@ -32,6 +32,8 @@ static const struct kv_gate policy_gate = {
 static const struct kv_gate leases_gate = {
     .since = 11, .message = "setting", .name = "leader-leases"};
 static const struct kv_gate hold_gate = {.since = 11, .message = "setting", .name = "upgrade-hold"};
+static const struct kv_gate memory_gate = {
+    .since = 12, .message = "setting", .name = "memory-room"};
 
 /* In the order of the versions that they need. */
 static const struct kv_setting settings_table[] = {
@@ -280,6 +282,15 @@ static const struct kv_setting settings_table[] = {
      "flag",
      .help = "1: a shard activates no newer machine version by itself",
      .gate = &hold_gate,
+     .is_unlisted = true},
+    {"memory-room",
+     offsetof(struct kv_machine_settings, memory_room_bytes),
+     0,
+     0,
+     KV_DATA_BYTES_MAX,
+     "bytes",
+     .help = "how much data the leader's memory holds; the leader sets it, 0: not known",
+     .gate = &memory_gate,
      .is_unlisted = true},
 };
 enum { N_SETTINGS = sizeof settings_table / sizeof settings_table[0] };

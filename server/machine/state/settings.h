@@ -1,4 +1,5 @@
-/* Replicated settings: part of the state, changed by ConfigSet alone. */
+/* Replicated settings: part of the state, changed by ConfigSet. From version 12 on the machine
+ * derives data-room from memory-room. */
 #ifndef KV_MACHINE_SETTINGS_H
 #define KV_MACHINE_SETTINGS_H
 
@@ -11,6 +12,11 @@
 #include <stdint.h>
 
 struct kv_gate;
+
+enum {
+    KV_WEIGHT_VERSION = 11,      /* the data limit counts weights, and data-room exists */
+    KV_MEMORY_ROOM_VERSION = 12, /* memory-room exists; room and commands of version 10 return */
+};
 
 struct kv_machine_settings {
     /* The highest that an entry was stamped with, 0: none was. It says which settings there are. */
@@ -26,6 +32,7 @@ struct kv_machine_settings {
     uint64_t history_share; /* of data-limit; not 0 in a new cluster, until history-bytes is set */
     uint64_t data_bytes;    /* live data and history together; 0: no limit */
     uint64_t data_room_bytes; /* the leader's memory holds no more of these; 0: it holds them all */
+    uint64_t memory_room_bytes; /* the weight that the leader's memory holds; 0: not known */
     uint64_t sessions;
     uint64_t session_ttl_min_ms;
     uint64_t session_ttl_max_ms;

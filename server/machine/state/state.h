@@ -35,7 +35,9 @@ void kv_machine_close(struct kv_machine *machine);
  *      its due keys first; maxmemory-policy; a group's lag as in Redis 8; sessions keep large pops;
  *      a read that waits may name a stream twice; shards;
  *      scripts know the commands and answers of this version (kv_redis_is_released())
- *  12  the same of "since 12" */
+ *  12  the same of "since 12"; a key counts no more than in version 10; the setting memory-room,
+ *      which data-room and the allowance follow; 64 MiB of loaded scripts; a script's steps pay
+ *      for most rehashes and collections */
 #define KV_MACHINE_VERSION 12u
 /* The first release that knows a version. */
 const char *kv_machine_release(uint32_t version);
@@ -65,6 +67,13 @@ uint64_t kv_machine_applied_index(const struct kv_machine *machine);
 const struct kv_machine_settings *kv_machine_settings_of(const struct kv_machine *machine);
 /* Tells whether the live data alone exceeds the data limit, with nothing to evict. */
 bool kv_machine_is_overfull(const struct kv_machine *machine);
+/* Returns what the data limit of a version counts of the present state, without history. */
+uint64_t kv_machine_held_bytes_in(const struct kv_machine *machine, uint32_t version);
+/* Returns data-room in a version, for a memory that holds so much weight. 0: data-limit is lower,
+ * or memory_room_bytes is 0. */
+uint64_t kv_machine_data_room_in(const struct kv_machine *machine,
+                                 uint32_t version,
+                                 uint64_t memory_room_bytes);
 /* Borrows the table of script/stored.h. */
 struct kv_scripts *kv_machine_scripts(const struct kv_machine *machine);
 /* Sum of the hashes of all live records and sessions: equal on all nodes at the same index. */

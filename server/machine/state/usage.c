@@ -15,20 +15,33 @@ enum { KEY_BYTES = 40 };
  * beside the memory that the smallest node keeps free for a command. */
 enum { OVERDRAFT_BYTES = 4 * KV_MIB };
 
-uint64_t kv_machine_key_bytes(const struct kv_machine *machine, const struct kv_record *key)
+static uint64_t counted_part(struct kv_weight weight, uint32_t version)
 {
-    return kv_machine_version(machine) >= 11 ? kv_weight_of(key) : kv_record_quota_bytes(key);
+    return weight.bytes - (version >= KV_MEMORY_ROOM_VERSION ? weight.excess_bytes : 0);
 }
 
-uint64_t kv_machine_live_bytes(const struct kv_machine *machine)
+uint64_t kv_machine_key_bytes(const struct kv_machine *machine, const struct kv_record *key)
+{
+    const uint32_t version = kv_machine_version(machine);
+
+    return version >= KV_WEIGHT_VERSION ? counted_part(kv_weight_of(key), version)
+                                        : kv_record_quota_bytes(key);
+}
+
+static uint64_t live_bytes_in(const struct kv_machine *machine, uint32_t version)
 {
     const struct kv_store *store = &machine->store;
-    const uint64_t keys = kv_machine_version(machine) >= 11
-                              ? store->weight
+    const uint64_t keys = version >= KV_WEIGHT_VERSION
+                              ? counted_part(store->weight, version)
                               : store->data_bytes + KEY_BYTES * kv_tree_count(&store->tree);
 
     /* What goes with the running command's success is as good as gone. */
     return keys + machine->topics.bytes - machine->topics.excess_bytes;
+}
+
+uint64_t kv_machine_live_bytes(const struct kv_machine *machine)
+{
+    return live_bytes_in(machine, kv_machine_version(machine));
 }
 
 /* Of what is not data. */
@@ -46,6 +59,40 @@ uint64_t kv_machine_held_bytes(const struct kv_machine *machine)
 uint64_t kv_machine_used_bytes(const struct kv_machine *machine)
 {
     return kv_machine_live_bytes(machine) + other_bytes(machine) + machine->store.history.bytes;
+}
+
+uint64_t kv_machine_held_bytes_in(const struct kv_machine *machine, uint32_t version)
+{
+    return live_bytes_in(machine, version) + other_bytes(machine);
+}
+
+uint64_t kv_machine_weighed_bytes(const struct kv_machine *machine)
+{
+    return kv_machine_held_bytes_in(machine, KV_WEIGHT_VERSION) + machine->store.history.bytes;
+}
+
+uint64_t kv_machine_data_room_in(const struct kv_machine *machine,
+                                 uint32_t version,
+                                 uint64_t memory_room_bytes)
+{
+    const struct kv_weight weight = machine->store.weight;
+    const uint64_t uncounted = weight.bytes - counted_part(weight, version);
+    /* Less than half of a weight is uncounted, so the lower bound matters only to an overfull
+     * store. */
+    const uint64_t room = memory_room_bytes - kv_min_u64(uncounted, memory_room_bytes / 2);
+    const uint64_t limit = machine->settings.data_bytes;
+
+    return limit != 0 && room >= limit ? 0 : room;
+}
+
+void kv_machine_update_data_room(struct kv_machine *machine)
+{
+    struct kv_machine_settings *settings = &machine->settings;
+
+    if (settings->memory_room_bytes != 0) {
+        settings->data_room_bytes =
+            kv_machine_data_room_in(machine, settings->version, settings->memory_room_bytes);
+    }
 }
 
 bool kv_machine_is_overfull(const struct kv_machine *machine)

@@ -241,7 +241,7 @@ struct kv_record *kv_store_begin_copy(struct kv_store *store,
 static void uncount(struct kv_store *store, const struct kv_record *record)
 {
     store->data_bytes -= kv_record_data_bytes(record);
-    store->weight -= kv_weight_of(record);
+    kv_weight_subtract(&store->weight, record);
     store->state_hash -= kv_record_hash(record);
 }
 
@@ -286,7 +286,7 @@ static void commit(struct kv_store *store, struct kv_record *record, bool keeps_
             record->version = 1;
         }
         store->data_bytes += kv_record_data_bytes(record);
-        store->weight += kv_weight_of(record);
+        kv_weight_add(&store->weight, record);
         store->state_hash += kv_record_hash(record);
     }
     if (store->on_queue) {

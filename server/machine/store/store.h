@@ -17,6 +17,7 @@
 #include "server/machine/store/history.h"
 #include "server/machine/store/notices.h"
 #include "server/machine/store/pack/sweep.h"
+#include "server/machine/store/pack/weight.h"
 #include "server/machine/store/quotas.h"
 #include "server/machine/store/tree/tree.h"
 
@@ -75,7 +76,7 @@ struct kv_store {
     int64_t halt_revision; /* of kv_machine_halt_at() */
     uint64_t last_collection_id;
     uint64_t data_bytes;                      /* keys, values and elements, live */
-    uint64_t weight;                          /* of the live keys (pack/weight.h) */
+    struct kv_weight weight;                  /* of the live keys */
     uint64_t state_hash;                      /* sum over the live records */
     struct kv_elements_index *elements_index; /* NULL: none was needed */
     uint64_t dropped_bytes; /* of messages that the running entry has dropped; its end frees them */
@@ -214,7 +215,7 @@ struct kv_store_point {
     bool changed; /* by the running command, up to here */
     uint64_t last_collection_id;
     uint64_t data_bytes;
-    uint64_t weight;
+    struct kv_weight weight;
     uint64_t state_hash;
     uint64_t evictions;
     uint64_t made_bytes;

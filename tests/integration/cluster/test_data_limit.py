@@ -36,12 +36,12 @@ def test_limit_of_a_new_cluster(tmp_path):
 
 def test_a_script_cannot_publish_more_than_a_node_holds(tmp_path):
     text = b"local s = string.rep('x', 1e6) for i = 1, 500 do redis.call('publish', 'c', s) end"
-    with Cluster(tmp_path, options=["--max-data-bytes=85MiB"]) as cluster:
+    with Cluster(tmp_path, options=["--max-data-bytes=85MiB", "--memory-limit=312MiB"]) as cluster:
         client = cluster.nodes[1].client()
         revision = client.put(b"before", VALUE).revision
         reply = client.call(script=kv.Script(text=text))
         assert reply.code == kv.TOO_LARGE and reply.hint.limit == "written-bytes"
-        assert reply.hint.limit_value == 16 << 20
+        assert reply.hint.limit_value == 64 << 20
         for node in cluster.nodes.values():
             assert node.client().call(get=kv.Get(key=b"before")).revision == revision
 

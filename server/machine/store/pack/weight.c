@@ -35,12 +35,29 @@ static uint64_t weigh_elements(const struct kv_record *key)
            (key->type == KV_MACHINE_TYPE_ZSET ? weigh_rows(large.count, bytes, INDEX_BYTES) : 0);
 }
 
-uint64_t kv_weight_of(const struct kv_record *key)
+struct kv_weight kv_weight_of(const struct kv_record *key)
 {
     uint64_t weight = weigh_rows(1, kv_record_cost(key) - RECORD_BYTES, KEY_BYTES);
 
     if (key->has_expiry || key->has_lease) {
         weight += weigh_rows(1, kv_record_key_size(key), INDEX_BYTES);
     }
-    return key->is_large ? weight + weigh_elements(key) : weight;
+    weight += key->is_large ? weigh_elements(key) : 0;
+    return (struct kv_weight){weight, weight - kv_min_u64(weight, kv_record_quota_bytes(key))};
+}
+
+void kv_weight_add(struct kv_weight *sum, const struct kv_record *key)
+{
+    const struct kv_weight weight = kv_weight_of(key);
+
+    sum->bytes += weight.bytes;
+    sum->excess_bytes += weight.excess_bytes;
+}
+
+void kv_weight_subtract(struct kv_weight *sum, const struct kv_record *key)
+{
+    const struct kv_weight weight = kv_weight_of(key);
+
+    sum->bytes -= weight.bytes;
+    sum->excess_bytes -= weight.excess_bytes;
 }

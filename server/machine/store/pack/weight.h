@@ -9,7 +9,17 @@
 
 #include "server/machine/store/record.h"
 
-/* Returns the weight of a live key with all its elements, in bytes. */
-uint64_t kv_weight_of(const struct kv_record *key);
+/* Of one key, or the sums for several. */
+struct kv_weight {
+    uint64_t bytes;
+    /* The part of them above the key's count in version 10. From version 12 on it counts against
+     * the setting memory-room, but not against data-limit. */
+    uint64_t excess_bytes;
+};
+
+/* Returns the weight of a live key with all its elements. */
+struct kv_weight kv_weight_of(const struct kv_record *key);
+void kv_weight_add(struct kv_weight *sum, const struct kv_record *key);
+void kv_weight_subtract(struct kv_weight *sum, const struct kv_record *key);
 
 #endif

@@ -231,6 +231,37 @@ static void a_lost_member_is_given_up(void **state)
     cluster_free(cluster);
 }
 
+/* Version 11 counts the name of an expiring key twice. */
+static void version_11_does_not_fill_the_store(void **state)
+{
+    struct cluster *cluster = start(7, 10, NULL);
+    uint8_t key[KV_KEY_BYTES_MAX] = {0};
+    Kv__ConfigSet set = KV__CONFIG_SET__INIT;
+    Kv__Put put = KV__PUT__INIT;
+    const Kv__Request set_request = request_for(&set), put_request = request_for(&put);
+
+    (void)state;
+    set.name = (char *)(uintptr_t) "data-limit";
+    set.value = 2 * sizeof key;
+    put.key = (ProtobufCBinaryData){sizeof key, key};
+    put.expiry_case = KV__PUT__EXPIRY_TTL_MS;
+    put.ttl_ms = 3600000;
+    assert_int_equal(ask(cluster, &set_request, ""), KV__CODE__OK);
+    assert_int_equal(ask(cluster, &put_request, ""), KV__CODE__OK);
+    restart(cluster, 3, 11);
+    cluster_run_ms(cluster, 2ULL * WAIT_MS);
+    assert_int_equal(upgrade(cluster,
+                             "the cluster stays at machine version 10: version 11 would count 101 "
+                             "% of data-limit: run kvd 0.12.0 or newer on all members"),
+                     KV__CODE__CONDITION_FAILED);
+    restart(cluster, 3, 0);
+    cluster_run_ms(cluster, 2ULL * WAIT_MS);
+    assert_int_equal(version_at(cluster, 1), KV_MACHINE_VERSION);
+    put_is(cluster, 1, KV__CODE__OK, "");
+    cluster_check_same(cluster);
+    cluster_free(cluster);
+}
+
 static void take_snapshot(struct cluster *cluster, unsigned node)
 {
     Kv__SnapshotNow command = KV__SNAPSHOT_NOW__INIT;
@@ -341,6 +372,7 @@ int main(void)
         cmocka_unit_test(a_lost_member_is_given_up),
         cmocka_unit_test(a_member_that_catches_up_refuses_nothing),
         cmocka_unit_test(an_older_program_does_not_start_behind_it),
+        cmocka_unit_test(version_11_does_not_fill_the_store),
         cmocka_unit_test(what_needs_it_is_refused_until_then),
     };
 

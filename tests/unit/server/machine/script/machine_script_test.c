@@ -697,6 +697,7 @@ static void each_user_has_a_share_of_the_scripts(void **state)
     struct access_rig *rig = *state;
     const uint64_t greedy = add_user(rig, "greedy", ""), other = add_user(rig, "other", "");
 
+    rig->rig.version = rig->rig.machine->settings.version = 11; /* its table has only 8 MiB */
     set_data_limit(rig, 42);
     for (unsigned i = 0; i < 10; i++) {
         assert_int_equal(load_as(rig, greedy, SIZE, i), i < 4 ? KV__CODE__OK : KV__CODE__TOO_LARGE);
