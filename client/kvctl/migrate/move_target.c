@@ -40,6 +40,15 @@ struct deletion {
     Kv__Delete command;
 };
 
+/* A piece of a long string. The first one replaces the key, and the last one sets its expiry. */
+struct string_piece {
+    Kv__Txn txn;
+    Kv__Request operations[3], *pointers[3];
+    Kv__Put put;
+    Kv__SetRange set;
+    Kv__Expire expire;
+};
+
 static void *allocate(struct kvctl_move *move, size_t size)
 {
     void *memory = move->error.status == 0 ? kv_arena_alloc(&move->arena, size + 1) : NULL;
@@ -416,12 +425,80 @@ static void add_piece(struct kvctl_move *move, Kv__Content *piece, bool is_last)
     write->request.restore = restore;
 }
 
+static Kv__Request *add_operation(struct string_piece *parts, Kv__Request__CommandCase command)
+{
+    Kv__Request *request = &parts->operations[parts->txn.n_then];
+
+    kv__request__init(request);
+    request->command_case = command;
+    parts->pointers[parts->txn.n_then++] = request;
+    return request;
+}
+
+static void
+add_string_piece(struct kvctl_move *move, size_t offset, struct kv_slice bytes, bool is_last)
+{
+    const struct kv_slice copy = keep(move, bytes);
+    struct string_piece *parts = allocate(move, sizeof *parts);
+    struct kvctl_move_write *write = add_key_write(move, is_last);
+
+    if (!parts || !write) {
+        return;
+    }
+    *parts = (struct string_piece){.txn = KV__TXN__INIT,
+                                   .put = KV__PUT__INIT,
+                                   .set = KV__SET_RANGE__INIT,
+                                   .expire = KV__EXPIRE__INIT};
+    parts->put.key = parts->set.key = parts->expire.key = kv_proto_of_slice(write->key);
+    if (move->key.n_pieces++ == 0) {
+        add_operation(parts, KV__REQUEST__COMMAND_PUT)->put = &parts->put;
+    }
+    parts->set.offset = offset;
+    parts->set.value = kv_proto_of_slice(copy);
+    add_operation(parts, KV__REQUEST__COMMAND_SET_RANGE)->set_range = &parts->set;
+    if (is_last && move->key.until_ms != 0) {
+        parts->expire.expiry_case = KV__EXPIRE__EXPIRY_UNTIL_MS;
+        parts->expire.until_ms = move->key.until_ms;
+        add_operation(parts, KV__REQUEST__COMMAND_EXPIRE)->expire = &parts->expire;
+    }
+    parts->txn.then = parts->pointers;
+    write->request.by_redis = is_last && move->machine_version >= 11;
+    write->request.command_case = KV__REQUEST__COMMAND_TXN;
+    write->request.txn = &parts->txn;
+}
+
+static bool is_zero(struct kv_slice bytes)
+{
+    return bytes.data[0] == 0 && memcmp(bytes.data, bytes.data + 1, bytes.size - 1) == 0;
+}
+
+/* Sets the length first, so a cluster that refuses it changes nothing. Skips pieces of zeros. */
+static void add_long_string(struct kvctl_move *move, struct kv_slice text)
+{
+    add_string_piece(move, text.size - 1, kv_slice_of("", 1), false);
+    for (size_t at = 0; at < text.size; at += KV_MOVE_PIECE_BYTES) {
+        const bool is_last = text.size - at <= KV_MOVE_PIECE_BYTES;
+        const struct kv_slice bytes =
+            kv_slice_of(text.data + at, is_last ? text.size - at : KV_MOVE_PIECE_BYTES);
+
+        kvctl_move_flush(move);
+        if (move->key.is_refused || !kvctl_move_goes_on(move)) {
+            return;
+        }
+        if (is_last || !is_zero(bytes)) {
+            add_string_piece(move, at, bytes, is_last);
+        }
+    }
+}
+
 /* A piece that is not the last one is sent at once, so that none follows a refusal. */
 static int take_piece(void *arg, Kv__Content *piece, bool is_last, struct kv_error *ret_error)
 {
     struct kvctl_move *move = arg;
 
-    if (!move->key.is_refused) {
+    if (piece->value.len > KV_VALUE_BYTES_MAX) {
+        add_long_string(move, kv_slice_of_proto(piece->value));
+    } else if (!move->key.is_refused) {
         add_piece(move, piece, is_last);
     }
     if (is_last) {
@@ -610,7 +687,7 @@ void kvctl_move_open_target(struct kvctl_move *move)
 
     kv_arena_init(&move->arena, KV_MOVE_ROUND_BYTES_MAX);
     move->sink = (struct kv_rdb_sink){
-        &move->arena, KV_MOVE_PIECE_ELEMENTS, KV_MOVE_PIECE_BYTES, take_piece, move};
+        &move->arena, KV_MOVE_PIECE_ELEMENTS, KV_MOVE_PIECE_BYTES, take_piece, move, true};
     move->batch = kvctl_batch_open(move->kvctl);
     if (!move->batch) {
         kv_error_set(&move->error, KV_NO_MEMORY, "out of memory");

@@ -80,12 +80,24 @@ static bool read_options(struct kv_redis_call *call, struct options *options)
     return true;
 }
 
+struct whole {
+    struct kv_arena *arena;
+    Kv__Content *content;
+};
+
 static int take_whole(void *arg, Kv__Content *piece, bool is_last, struct kv_error *ret_error)
 {
-    Kv__Content **content = arg;
+    struct whole *whole = arg;
 
-    *content = piece;
-    return is_last ? 0 : kv_error_set(ret_error, KV_TOO_LARGE, "it is too large for one request");
+    whole->content = piece;
+    if (!is_last || piece->value.len > KV_REQUEST_BYTES_MAX) {
+        return kv_error_set(ret_error, KV_TOO_LARGE, "it is too large for one request");
+    }
+    if (piece->value.len <= KV_VALUE_BYTES_MAX) {
+        return 0;
+    }
+    piece->value.data = kv_arena_copy(whole->arena, piece->value.data, piece->value.len);
+    return piece->value.data ? 0 : kv_error_set(ret_error, KV_NO_MEMORY, "no memory for its bytes");
 }
 
 /* A small payload may expand to much work. So scripts pay for it, the commands of an EXEC share a
@@ -132,8 +144,10 @@ static Kv__Content *read_payload(struct kv_redis_call *call, struct kv_error *re
     /* An element takes a struct and its place in a growing array. A byte is expanded and copied. */
     const size_t n_elements = fitting(call->out, KV_WORK_ELEMENTS_MAX, 256);
     const size_t n_bytes = fitting(call->out, KV_REQUEST_BYTES_MAX, 3);
-    Kv__Content *content = NULL;
-    const struct kv_rdb_sink sink = {call->arena, n_elements, n_bytes, take_whole, &content};
+    struct whole whole = {.arena = call->arena};
+    /* Scripts keep the limit of their releases, and with it their steps and memory. */
+    const struct kv_rdb_sink sink = {
+        call->arena, n_elements, n_bytes, take_whole, &whole, !call->host->is_of_machine};
     struct kv_error why;
     struct kv_slice body;
     unsigned version;
@@ -162,7 +176,7 @@ static Kv__Content *read_payload(struct kv_redis_call *call, struct kv_error *re
     } else if (status != 0) {
         kv_error_set(ret_error, status, "the value cannot be restored: %s", why.message);
     }
-    return status == 0 ? content : NULL;
+    return status == 0 ? whole.content : NULL;
 }
 
 /* Redis says BUSYKEY before it looks at the time and the payload. So a command with such a fault
@@ -213,6 +227,11 @@ void kv_redis_translate_restore(struct kv_redis_call *call)
     }
     command->key = kv_redis_key(call, 1);
     command->content = content;
+    if (content->value.len > KV_VALUE_BYTES_MAX) {
+        command->tail.data = content->value.data + KV_VALUE_BYTES_MAX;
+        command->tail.len = content->value.len - KV_VALUE_BYTES_MAX;
+        content->value.len = KV_VALUE_BYTES_MAX;
+    }
     command->if_absent = !options.replaces;
     if (time_ms > 0 && options.is_absolute) {
         command->expiry_case = KV__RESTORE__EXPIRY_UNTIL_MS;

@@ -39,6 +39,9 @@ struct kv_rdb_sink {
     /* Returns 0, or a negative status that ends the reading and sets ret_error. */
     int (*take)(void *arg, Kv__Content *piece, bool is_last, struct kv_error *ret_error);
     void *arg;
+    /* A string above KV_VALUE_BYTES_MAX is accepted. It is one piece, which borrows its bytes for
+     * the call of `take`. */
+    bool takes_long_strings;
 };
 
 /* Checks the checksum of a payload, and returns its version and what is before it. KV_CORRUPT. */

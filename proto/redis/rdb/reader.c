@@ -28,8 +28,8 @@ bool kv_rdb_is_known_version(unsigned version)
 void kv_rdb_reader_init(struct kv_rdb_reader *reader, struct kv_slice block)
 {
     *reader = (struct kv_rdb_reader){.block = block, .expansion_left_bytes = UINT64_MAX};
-    kv_buf_init(&reader->string, KV_RDB_PACK_BYTES_MAX);
-    kv_buf_init(&reader->compressed, KV_RDB_PACK_BYTES_MAX);
+    kv_buf_init(&reader->string, KV_STRING_BYTES_MAX);
+    kv_buf_init(&reader->compressed, KV_STRING_BYTES_MAX);
 }
 
 int kv_rdb_reader_end(struct kv_rdb_reader *reader, struct kv_error *ret_error)
@@ -293,7 +293,7 @@ struct kv_slice kv_rdb_get_string(struct kv_rdb_reader *reader, uint64_t size_ma
     if (head.is_integer) {
         return get_digits(reader, head.stored);
     }
-    if (head.size > size_max || head.stored > KV_RDB_PACK_BYTES_MAX) {
+    if (head.size > size_max || (head.stored > size_max && head.stored > KV_RDB_PACK_BYTES_MAX)) {
         kv_rdb_get_bytes(reader, NULL, head.stored);
         kv_rdb_refuse(reader,
                       KV_TOO_LARGE,

@@ -2,6 +2,7 @@
 #include "proto/redis/rdb/internal.h"
 
 #include "common/math/decimal.h"
+#include "proto/bytes.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -256,10 +257,23 @@ static void get_element(const struct source *source)
         return;
     }
     bytes = kv_rdb_keep(builder, next_string(source));
-    if (piece && builder->type == KV__TYPE__TYPE_STRING) {
-        piece->value = bytes;
-    } else if (piece) {
+    if (piece) {
         (void)push(builder, &piece->elements, &piece->n_elements, &bytes, sizeof bytes);
+    }
+}
+
+static void get_single(struct kv_rdb_builder *builder)
+{
+    Kv__Content *piece = kv_rdb_add_element(builder);
+    const bool may_be_long = piece && builder->sink->takes_long_strings;
+    const struct kv_slice text =
+        kv_rdb_get_string(builder->reader, may_be_long ? KV_STRING_BYTES_MAX : KV_VALUE_BYTES_MAX);
+
+    if (piece && text.size > KV_VALUE_BYTES_MAX) {
+        piece->value = kv_proto_of_slice(text);
+        builder->reader->steps += text.size / KV_RDB_COPIED_PER_STEP; /* by the sink */
+    } else if (piece) {
+        piece->value = kv_rdb_keep(builder, text);
     }
 }
 
@@ -361,7 +375,7 @@ static void get_known(struct kv_rdb_builder *builder, unsigned type)
         source.earliest_ms = (int64_t)kv_rdb_get_fixed(builder->reader, 8);
     }
     if (layout == SINGLE) {
-        get_element(&source);
+        get_single(builder);
     } else if (layout == COUNTED || layout == NODES) {
         get_counted(&source, layout == NODES ? get_node : get_element);
     } else if (layout == STREAM) {

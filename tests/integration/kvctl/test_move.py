@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import random
 import signal
 import struct
 import threading
@@ -470,6 +471,47 @@ def test_login_and_tls_at_an_older_redis(kvd, move, tmp_path):
         move(*tls, *login, stdin=b"secret\n")
     assert 4000 < decode(kvd.call("TTL", "k")) <= 5001
     assert "secret" not in move("--from-redis", f"redis://:secret@{HOST}:{port}", code=1)[1]
+
+
+# ---------------------------------------------------------------- long strings
+
+
+def assert_same_string(redis, kvd, key):
+    size = decode(redis.call("STRLEN", key))
+    for command in ("STRLEN", key), ("PEXPIRETIME", key), ("BITCOUNT", key):
+        assert kvd.call(*command) == redis.call(*command)
+    for part in (0, 12_000_000), (size - 300_000, -1):
+        is_same = kvd.call("GETRANGE", key, *part) == redis.call("GETRANGE", key, *part)
+        assert is_same, (key, part)
+
+
+@pytest.mark.parametrize("way", ["--from-redis", "--from-rdb", "RESTORE"])
+def test_long_strings_arrive(redis, kvd, move, port, folder, way):
+    run(redis, [("SETBIT", "sparse", 10**8 if way == "RESTORE" else 6 * 10**8, 1),
+                ("EXPIREAT", "sparse", LATER_S), ("SETBIT", "zeros", 8 * 9 * 2**20 - 1, 0),
+                ("SET", "dense", random.Random(1).randbytes(2**23 + 1))])
+    run(kvd, [("HSET", "sparse", "a", "b"), ("SET", "zeros", "old", "EX", 1000)])
+    keys = "sparse", "zeros", "dense"
+    if way == "RESTORE":
+        run(kvd, [("RESTORE", key, 1000 * LATER_S * (key == "sparse"),
+                   decode(redis.call("DUMP", key)), "ABSTTL", "REPLACE") for key in keys])
+    elif way == "--from-rdb":
+        redis.call("SAVE")
+        assert "3 created" in move(way, folder / "dump.rdb")[0]
+    else:
+        assert "3 created" in move(way, f"{HOST}:{port}")[0]
+        assert "0 created, 0 changed" in move(way, f"{HOST}:{port}")[0]
+    for key in keys:
+        assert_same_string(redis, kvd, key)
+
+
+def test_a_refused_long_string_changes_nothing(small_values, redis, kvd, move, port):
+    redis.call("SETBIT", "b", 10**8, 1)
+    kvd.call("SET", "b", "before")
+    output, errors = move("--from-redis", f"{HOST}:{port}", code=4)
+    assert output.endswith(" 1 refused\n") and "value-limit" in errors
+    assert kvd.call("RESTORE", "b", 0, decode(redis.call("DUMP", "b")), "REPLACE")[:4] == b"-ERR"
+    assert decode(kvd.call("GET", "b")) == b"before"
 
 
 # ---------------------------------------------------------------- etcd
