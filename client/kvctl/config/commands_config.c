@@ -46,6 +46,7 @@ static const struct kvctl_command commands[] = {
                               KVCTL_MATCH,
                               KVCTL_KEEP_FOLLOWING,
                               KVCTL_ENABLE_NOTIFICATIONS,
+                              KVCTL_RAISE_REVISION,
                               KVCTL_JOURNAL,
                               KVCTL_SOURCE_USER,
                               KVCTL_SOURCE_PASSWORD_FILE,

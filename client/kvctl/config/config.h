@@ -17,6 +17,13 @@ bool kvctl_is_move(const struct kvctl_args *args);
 int kvctl_run_move(struct kvctl *kvctl);
 int kvctl_run_edit(struct kvctl *kvctl);
 
+/* Makes all revisions of an etcd COMPACTED here, if the cluster has no keys or --raise-revision is
+ * given. Otherwise warns, unless they are so already. Returns 1 if it has raised the revision, 0,
+ * or the error of a request. */
+int kvctl_raise_revision(struct kvctl *kvctl,
+                         int64_t source_revision,
+                         struct kv_error *ret_error) KV_MUST_CHECK;
+
 struct kvctl_source kvctl_source_of(const struct kvctl *kvctl);
 /* Keys that begin with it; all for "". */
 struct kv_range_spec kvctl_prefix_spec(const char *prefix);

@@ -418,6 +418,30 @@ static int select_path(struct kvctl *kvctl, struct kv_arena *arena, const char *
     return KVCTL_OK;
 }
 
+static int refuse_raise(struct kvctl *kvctl)
+{
+    return kvctl_usage(
+        kvctl,
+        "--raise-revision needs --from-etcd, or a file of etcdctl get -w json with its revision");
+}
+
+/* The clients of the source do not use keys that --into has renamed. */
+static int raise_for_file(struct kvctl *kvctl, const struct kvctl_document *wanted)
+{
+    const bool *set = kvctl->args.set;
+    struct kv_error error;
+
+    if (wanted->etcd_revision <= 0) {
+        return set[KVCTL_RAISE_REVISION] ? refuse_raise(kvctl) : KVCTL_OK;
+    }
+    if (set[KVCTL_DRY_RUN] || (set[KVCTL_INTO] && !set[KVCTL_RAISE_REVISION])) {
+        return KVCTL_OK;
+    }
+    return kvctl_raise_revision(kvctl, wanted->etcd_revision, &error) < 0
+               ? kvctl_fail(kvctl, &error)
+               : KVCTL_OK;
+}
+
 int kvctl_run_import(struct kvctl *kvctl)
 {
     bool whole = kvctl->args.set[KVCTL_DELETE_MISSING];
@@ -437,7 +461,8 @@ int kvctl_run_import(struct kvctl *kvctl)
             kvctl, "usage: kvctl import %s (0 arguments given)", kvctl->args.command->arguments);
     }
     if (kvctl->args.set[KVCTL_AS_LINES]) {
-        return kvctl_import_lines(kvctl);
+        return kvctl->args.set[KVCTL_RAISE_REVISION] ? refuse_raise(kvctl)
+                                                     : kvctl_import_lines(kvctl);
     }
     kv_arena_init(&arena, KVCTL_DOCUMENT_BYTES_MAX);
     code = select_path(kvctl, &arena, &path);
@@ -446,6 +471,9 @@ int kvctl_run_import(struct kvctl *kvctl)
     }
     if (code == KVCTL_OK) {
         code = check_empty(kvctl, &wanted, path, whole);
+    }
+    if (code == KVCTL_OK) {
+        code = raise_for_file(kvctl, &wanted);
     }
     if (code == KVCTL_OK) {
         scope = kvctl_prefix_spec(path);

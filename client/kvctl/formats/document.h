@@ -73,6 +73,7 @@ struct kvctl_document {
     size_t n_entries;
     size_t capacity;
     int64_t revision;               /* of the cluster, that it was read at; 0: from a file */
+    int64_t etcd_revision;          /* in the header of an export of etcd; else 0 */
     bool moved;                     /* some of it is newer: that revision was not kept */
     bool has_limiters;              /* $limiter is a type: only in lines */
     size_t depth_max;               /* of a node that is read; 0: KVCTL_DEPTH_MAX */

@@ -1,6 +1,7 @@
 /* The exports of other stores: `consul kv export` and `etcdctl get -w json`. Both are JSON with
  * values in base64. */
 #include "client/kvctl/formats/document.h"
+#include "common/text/number.h"
 
 #include <string.h>
 
@@ -12,6 +13,17 @@ static const struct kvctl_node *member(const struct kvctl_node *node, const char
         child = child->next;
     }
     return child;
+}
+
+/* Returns 0 if the member is absent, or no integer. */
+static int64_t integer_of(const struct kvctl_node *node, const char *name)
+{
+    const struct kvctl_node *child = member(node, name);
+    int64_t number;
+
+    return child && kv_int64_parse(kv_slice_of(child->text.data, child->text.size), &number)
+               ? number
+               : 0;
 }
 
 enum kvctl_notation kvctl_dump_kind(const struct kvctl_node *root)
@@ -74,6 +86,7 @@ static int read_pair(struct kvctl_document *document,
     entry->line = pair->line;
     entry->type = KV_TYPE_STRING;
     entry->value = bytes;
+    entry->lease_id = integer_of(pair, "lease");
     return 0;
 }
 
@@ -95,6 +108,7 @@ int kvctl_read_dump(struct kvctl_document *document,
                     kind == KVCTL_CONSUL ? "consul kv export" : "etcdctl get -w json");
         return 0;
     }
+    document->etcd_revision = integer_of(member(root, "header"), "revision");
     for (const struct kvctl_node *pair = pairs ? pairs->first : NULL; pair; pair = pair->next) {
         leased += member(pair, "lease") != NULL;
         if (read_pair(document, reading, kind, pair) == KV_NO_MEMORY) {

@@ -23,6 +23,7 @@ static const unsigned char sources_of[KVCTL_N_OPTIONS] = {
     [KVCTL_FROM_ETCD] = ETCD,
     [KVCTL_MATCH] = REDIS | RDB,
     [KVCTL_PREFIX] = ETCD,
+    [KVCTL_RAISE_REVISION] = ETCD,
     [KVCTL_KEEP_FOLLOWING] = SERVERS,
     [KVCTL_ENABLE_NOTIFICATIONS] = REDIS,
     [KVCTL_JOURNAL] = SERVERS,
@@ -45,10 +46,16 @@ static unsigned source_of(const struct kvctl_args *args)
     return args->set[KVCTL_FROM_RDB] ? RDB : args->set[KVCTL_FROM_ETCD] ? ETCD : 0;
 }
 
+/* Tells whether the import of a FILE lacks the option. */
+static bool needs_source(size_t option)
+{
+    return sources_of[option] != 0 && option != KVCTL_PREFIX && option != KVCTL_RAISE_REVISION;
+}
+
 bool kvctl_is_move(const struct kvctl_args *args)
 {
     for (size_t i = 0; i < KVCTL_N_OPTIONS; i++) {
-        if (args->set[i] && sources_of[i] != 0 && i != KVCTL_PREFIX) {
+        if (args->set[i] && needs_source(i)) {
             return true;
         }
     }
@@ -64,7 +71,7 @@ static int check_options(struct kvctl *kvctl)
     for (size_t i = 0; i < KVCTL_N_OPTIONS; i++) {
         const char *option = kvctl_options[i].name;
 
-        if (args->set[i] && source == 0 && sources_of[i] != 0 && i != KVCTL_PREFIX) {
+        if (args->set[i] && source == 0 && needs_source(i)) {
             return kvctl_usage(kvctl, "--%s needs --from-redis, --from-rdb or --from-etcd", option);
         }
         if (args->set[i] && source != 0 && !(sources_of[i] & source) &&

@@ -55,6 +55,7 @@ struct kvctl_move {
 
     uint64_t cluster_id;
     uint64_t machine_version; /* of the cluster, when the import began */
+    bool is_open;             /* the cluster needs no login */
     struct kvctl_batch *batch;
     struct kv_arena arena; /* of the round */
     struct kvctl_move_write *first, *last;

@@ -1,8 +1,10 @@
 /* Import from a running etcd. A pass reads the keys in pages at one revision, and with --follow a
  * watch continues from there. No event tells of the renewal of a lease, so each lease is looked at
  * again when half of its time in the cluster has passed. */
+#include "client/kvctl/config/config.h"
 #include "client/kvctl/migrate/move.h"
 #include "client/kvctl/migrate/move_grpc.h"
+#include "client/kvctl/migrate/move_kvd.h"
 #include "common/list.h"
 #include "common/names.h"
 #include "proto/bytes.h"
@@ -32,6 +34,8 @@ struct etcd {
     struct kv_names lease_ids;
     struct kv_dlist leases; /* in the order in which they were first named */
     bool is_written;        /* a page has shown a later revision than that of the pass */
+    bool has_listed_users;
+    struct kvctl_kvd_source kvd;
     int64_t tend_ms;
     int64_t renewals[KV_LEASE_KEEP_ALIVE_MAX];
     size_t n_renewals;
@@ -99,6 +103,115 @@ static int call_etcd(struct etcd *etcd,
         status = call_once(grpc, &call, ret_response, ret_error);
     }
     return status;
+}
+
+/* kvd's answers are those of etcd, but for this one. To validate an empty version changes nothing.
+ */
+static void detect_kvd(struct etcd *etcd)
+{
+    Etcd__DowngradeRequest request = ETCD__DOWNGRADE_REQUEST__INIT;
+    const struct kvctl_grpc_call call = {.path = "/etcdserverpb.Maintenance/Downgrade",
+                                         .request = &request.base,
+                                         .response = &etcd__downgrade_response__descriptor};
+    const void *response;
+    struct kv_error error;
+    int status;
+
+    request.action = ETCD__DOWNGRADE_REQUEST__DOWNGRADE_ACTION__VALIDATE;
+    status = call_etcd(etcd, etcd->others, call, &response, &error);
+    if (status == KV_CLOSED) {
+        (void)kvctl_move_check(etcd->move, status, &error);
+    } else if (status != 0 && strstr(error.message, "this cluster runs kvd")) {
+        kvctl_kvd_source_init(&etcd->kvd, etcd->move);
+    }
+}
+
+/* ---------------------------------------------------------------- users */
+
+/* False also if the import's user may not ask. */
+static bool cluster_has(struct kvctl_move *move, bool is_role, char *name)
+{
+    Kv__Request request = KV__REQUEST__INIT;
+    Kv__UserList users = KV__USER_LIST__INIT;
+    Kv__RoleList roles = KV__ROLE_LIST__INIT;
+    Kv__Reply *reply = NULL;
+    struct kv_error error;
+    int status;
+
+    users.name = roles.name = name;
+    if (is_role) {
+        request.command_case = KV__REQUEST__COMMAND_ROLE_LIST;
+        request.role_list = &roles;
+    } else {
+        request.command_case = KV__REQUEST__COMMAND_USER_LIST;
+        request.user_list = &users;
+    }
+    status = kvctl_move_ask(move, &request, &reply, &error);
+    kv_reply_free(reply);
+    return status == 0 || (is_role && strcmp(name, "root") == 0);
+}
+
+static void name_missing(struct kvctl_move *move, bool is_role, char *const *names, size_t n)
+{
+    const char *kind = is_role ? "role" : "user";
+    FILE *err = move->kvctl->err;
+    size_t n_named = 0;
+
+    for (size_t i = 0; i < n && kvctl_move_goes_on(move); i++) {
+        if (cluster_has(move, is_role, names[i])) {
+            continue;
+        }
+        if (n_named++ == 0) {
+            kvctl_progress_end(&move->progress);
+            fprintf(
+                err, "kvctl import: %ss are not imported; create with kvctl %s add:", kind, kind);
+        }
+        fputs(" \"", err);
+        kvctl_print_escaped(err, kv_bytes_str(names[i]));
+        fputc('"', err);
+    }
+    if (n_named > 0) {
+        fputc('\n', err);
+    }
+}
+
+/* etcd does not tell passwords, so its users cannot be copied. */
+static void warn_of_users(struct etcd *etcd)
+{
+    struct kvctl_move *move = etcd->move;
+    const Etcd__AuthUserListRequest of_users = ETCD__AUTH_USER_LIST_REQUEST__INIT;
+    const Etcd__AuthRoleListRequest of_roles = ETCD__AUTH_ROLE_LIST_REQUEST__INIT;
+    struct kvctl_grpc_call call = {.path = "/etcdserverpb.Auth/UserList",
+                                   .request = &of_users.base,
+                                   .response = &etcd__auth_user_list_response__descriptor};
+    const void *response = NULL;
+    struct kv_error error;
+    const int status = call_etcd(etcd, etcd->others, call, &response, &error);
+    const Etcd__AuthUserListResponse *users = response;
+    const bool has_users = users ? users->n_users > 0 : etcd->token != NULL;
+
+    if (users) {
+        name_missing(move, false, users->users, users->n_users);
+    } else {
+        kvctl_move_warn(move,
+                        "users and roles are not imported, and cannot be listed (%s): see etcdctl "
+                        "user list, as root",
+                        error.message);
+    }
+    call.path = "/etcdserverpb.Auth/RoleList";
+    call.request = &of_roles.base;
+    call.response = &etcd__auth_role_list_response__descriptor;
+    if (status == 0 && call_etcd(etcd, etcd->others, call, &response, &error) == 0) {
+        const Etcd__AuthRoleListResponse *roles = response;
+
+        name_missing(move, true, roles->roles, roles->n_roles);
+    }
+    if (has_users && move->is_open) {
+        kvctl_move_warn(
+            move,
+            "the source has users, but this cluster needs no login: see docs/operations/users.md");
+    }
+    etcd->has_listed_users = true;
 }
 
 /* ---------------------------------------------------------------- leases */
@@ -333,6 +446,9 @@ static void copy_key(struct etcd *etcd, const Etcd__KeyValue *kv)
 {
     struct kvctl_move *move = etcd->move;
 
+    if (kvctl_kvd_source_refuse(&etcd->kvd, kv_slice_of_proto(kv->key))) {
+        return;
+    }
     if (kv->lease != 0 && !need_lease(etcd, kv->lease)) {
         if (kvctl_move_goes_on(move)) {
             move->counts.keys++;
@@ -345,6 +461,21 @@ static void copy_key(struct etcd *etcd, const Etcd__KeyValue *kv)
         kvctl_move_refuse_key(move, "a value has at most 8 MiB");
     } else {
         kvctl_move_put(move, kv_slice_of_proto(kv->value), kv->lease);
+    }
+}
+
+/* Keys of earlier passes are then written again. Their revisions could equal those of other values
+ * in the source, and a client's stale compare would succeed. */
+static void raise_revision(struct etcd *etcd)
+{
+    struct kvctl_move *move = etcd->move;
+    struct kv_error error;
+    const int status = kvctl_raise_revision(move->kvctl, etcd->revision, &error);
+
+    if (status < 0) {
+        move->error = error;
+    } else if (status == 1) {
+        kvctl_journal_begin_pass(move->journal);
     }
 }
 
@@ -375,7 +506,12 @@ static bool copy_page(struct etcd *etcd, struct kv_buf *from)
     if (etcd->revision == 0 && page->header) {
         etcd->revision = page->header->revision;
         move->progress.total = (uint64_t)page->count;
+        raise_revision(etcd);
     }
+    for (size_t i = 0; i < page->n_kvs; i++) {
+        kvctl_kvd_source_add(&etcd->kvd, kv_slice_of_proto(page->kvs[i]->key));
+    }
+    kvctl_kvd_source_look_up(&etcd->kvd);
     etcd->is_written = page->header && page->header->revision > etcd->revision;
     for (size_t i = 0; i < page->n_kvs && kvctl_move_goes_on(move); i++) {
         size_bytes += page->kvs[i]->key.len + page->kvs[i]->value.len;
@@ -399,6 +535,7 @@ static void copy(void *arg)
     struct etcd *etcd = arg;
     struct kv_buf from;
 
+    detect_kvd(etcd);
     etcd->revision = 0;
     kv_buf_init(&from, KV_REQUEST_BYTES_MAX);
     check_memory(etcd, kv_buf_append(&from, etcd->start.data, etcd->start.size) == 0);
@@ -410,6 +547,9 @@ static void copy(void *arg)
         copy_all_leases(etcd);
     }
     send_renewals(etcd);
+    if (kvctl_move_goes_on(etcd->move) && !etcd->has_listed_users) {
+        warn_of_users(etcd);
+    }
     if (etcd->is_written) {
         kvctl_move_warn_of_writers(etcd->move);
     }
@@ -444,6 +584,12 @@ static void take_events(struct etcd *etcd, const Etcd__WatchResponse *response)
 {
     struct kvctl_move *move = etcd->move;
 
+    for (size_t i = 0; i < response->n_events; i++) {
+        if (response->events[i]->kv) {
+            kvctl_kvd_source_add(&etcd->kvd, kv_slice_of_proto(response->events[i]->kv->key));
+        }
+    }
+    kvctl_kvd_source_look_up(&etcd->kvd);
     for (size_t i = 0; i < response->n_events && kvctl_move_goes_on(move); i++) {
         const Etcd__Event *event = response->events[i];
 
@@ -505,6 +651,7 @@ static void disconnect_etcd(void *arg)
 {
     struct etcd *etcd = arg;
 
+    kvctl_kvd_source_deinit(&etcd->kvd);
     kvctl_grpc_close(etcd->pages);
     kvctl_grpc_close(etcd->others);
     kvctl_grpc_close(etcd->watch);

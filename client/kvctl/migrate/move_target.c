@@ -675,6 +675,7 @@ static void read_status(struct kvctl_move *move)
         kvctl_ask(move->kvctl->client, &request, &options, &reply, &move->error) == 0) {
         move->cluster_id = reply->status->cluster_id;
         move->machine_version = reply->status->active_machine_version;
+        move->is_open = reply->status->auth_mode != KV__AUTH_MODE__AUTH_ON;
     }
     kv_reply_free(reply);
 }

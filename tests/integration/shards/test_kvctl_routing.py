@@ -101,6 +101,12 @@ def test_an_import_from_redis_loads_functions_everywhere(cluster, ctl, redis):
         assert ctl("fcall", "seven", 1, cluster.key_on(number)) == "7\n"
 
 
+def test_an_import_from_etcd_raises_the_home_shard(cluster, ctl):
+    export = {"header": {"cluster_id": 1, "revision": 3083}, "kvs": [{"key": "aG9tZS9r"}]}
+    ctl("import", "-", "--raise-revision", stdin=json.dumps(export))
+    assert json.loads(ctl("get", "home/k", "--json"))["mod_revision"] > 10**9
+
+
 def test_a_watch_hears_all_shards_until_a_move(cluster, ctl, tmp_path):
     keys = [cluster.key_on(number, "w/") for number in cluster]
     with Staying(cluster.endpoints(), tmp_path, "watch", "w/", "--prefix") as watch:

@@ -332,6 +332,7 @@ static void move_leader_reply(struct kv_net_call *call, uint64_t tag, const Kv__
     }
 }
 
+/* kvctl import --from-etcd recognizes a kvd by "this cluster runs kvd". */
 static void downgrade_message(struct kv_net_call *call, const ProtobufCMessage *message)
 {
     (void)message;
