@@ -33,6 +33,7 @@ class ControlPlane:
     def __init__(self, folder):
         self.folder = folder
         self.ca = Authority(folder)
+        self.leaf = self.ca.node()
         self.context = ssl.create_default_context(cafile=self.ca.cert)
         self.token = secrets.token_hex()
         [self.port] = free_ports(1)
@@ -61,11 +62,11 @@ class ControlPlane:
                 process.kill()
 
     @contextlib.contextmanager
-    def running(self):
-        leaf, tokens = self.ca.node(), self.folder / "tokens"
+    def api_server(self, store_address):
+        leaf, tokens = self.leaf, self.folder / "tokens"
         tokens.write_text(f"{self.token},test,test,system:masters\n")
-        with Cluster(self.folder, nodes=1) as store, self.server(
-                "kube-apiserver", f"--etcd-servers=http://{store.endpoints()}",
+        with self.server(
+                "kube-apiserver", f"--etcd-servers=http://{store_address}",
                 f"--bind-address={HOST}", f"--advertise-address={HOST}",
                 f"--secure-port={self.port}", "--endpoint-reconciler-type=none",
                 f"--tls-cert-file={leaf.cert}", f"--tls-private-key-file={leaf.key}",
@@ -74,14 +75,22 @@ class ControlPlane:
                 f"--service-account-key-file={leaf.cert}",
                 f"--service-account-signing-key-file={leaf.key}"):
             wait_until(self.is_ready, f"the API server is ready: see {self.folder}", PATIENCE_S)
+            yield
+
+    def controller_manager(self):
+        return self.server("kube-controller-manager", f"--kubeconfig={self.config}",
+                           f"--controllers={CONTROLLERS}", "--secure-port=0",
+                           "--leader-elect=false")
+
+    @contextlib.contextmanager
+    def running(self):
+        with Cluster(self.folder, nodes=1) as store, self.api_server(store.endpoints()):
             for kind, group in CUSTOM_KINDS.items():
                 self.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
                             definition(kind, group))
                 wait_until(lambda: self.call("GET", f"/apis/{group}/v1/{kind.lower()}s")[0] == 200,
                            f"{kind} is served", PATIENCE_S)
-            with self.server("kube-controller-manager", f"--kubeconfig={self.config}",
-                             f"--controllers={CONTROLLERS}", "--secure-port=0",
-                             "--leader-elect=false"):
+            with self.controller_manager():
                 yield self
 
     def is_ready(self):
