@@ -58,8 +58,8 @@ static int send_raise(struct kvctl *kvctl, int64_t source_revision, struct kv_er
     request.compact = &command;
     status = ask_home(kvctl, &request, &reply, ret_error);
     kv_reply_free(reply);
-    /* Older releases ignore the field. */
-    return status == KV_OUT_OF_BOUNDS
+    /* Older releases reject the unknown field. */
+    return status == KV_INVALID && command.revision <= KV_RAISED_REVISION_MAX
                ? kv_error_set(ret_error, KV_UNSUPPORTED, "a raised revision needs kvd 0.12.0")
                : status;
 }
