@@ -467,6 +467,7 @@ static bool is_data(const char *path)
         "script_read.keys",
         "library_list.pattern",
         ".pairs",
+        "restore.tail",
         ".from_member",
         ".group",
         ".consumer",
