@@ -122,6 +122,7 @@ def use_what_came_later(cluster):
 
 
 def test_up_and_back_and_up(load_program, cluster):
+    assert cluster.kvctl("config", "set", "work-limit", "20000").returncode == 0  # ends a script
     with LoadThen(load_program, cluster) as load:
         for is_then in (False, True, False):
             for node in cluster.nodes.values():
