@@ -593,6 +593,7 @@ static void fill_replica_status(struct kv_node *node, struct kv_node_status *ret
 {
     const struct kv_replica_status *status = &node->replica_status;
 
+    ret_status->cluster_id = status->cluster_id;
     ret_status->leader_id = status->leader_id;
     snprintf(ret_status->leader_address,
              sizeof ret_status->leader_address,
@@ -681,7 +682,6 @@ void kv_node_status_get(struct kv_node *node, struct kv_node_status *ret_status)
     ret_status->awaits_version = kv_node_awaits_version(node);
     kv_node_look_at_members(node, ret_status);
     kv_node_upgrade_waits(node, ret_status->upgrade_waits, sizeof ret_status->upgrade_waits);
-    ret_status->cluster_id = node->replica_status.cluster_id;
     ret_status->node_id = node->options.node_id;
     ret_status->revision = kv_machine_revision(node->machine);
     ret_status->oldest_revision = kv_machine_oldest_revision(node->machine);

@@ -1,5 +1,5 @@
 /* Which cluster the client belongs to. It follows a successor of that cluster, and refuses all
- * others. The rules C1 to C5 are in docs/internals/client.md. */
+ * others. The rules CL1 to CL5 are in docs/internals/client.md. */
 #include "client/lib/core/keeper.h"
 #include "client/lib/core/session_internal.h"
 #include "client/lib/shards/router.h"

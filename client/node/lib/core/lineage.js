@@ -1,5 +1,5 @@
 // Which cluster a session belongs to. It follows a successor of that cluster, and refuses all
-// others. The rules C1 to C5 are in docs/internals/client.md.
+// others. The rules CL1 to CL5 are in docs/internals/client.md.
 'use strict';
 
 /** The bits of a cluster id that a restore keeps. */

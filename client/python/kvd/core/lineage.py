@@ -1,6 +1,6 @@
 """Which cluster a session belongs to. It follows a successor of it, and refuses all others.
 
-The rules are C1 to C5 of docs/internals/client.md.
+The rules are CL1 to CL5 of docs/internals/client.md.
 """
 
 from __future__ import annotations
