@@ -37,7 +37,7 @@ void kv_machine_close(struct kv_machine *machine);
  *      scripts know the commands and answers of this version (kv_redis_is_released())
  *  12  the same of "since 12"; a key counts no more than in version 10; the setting memory-room,
  *      which data-room and the allowance follow; 64 MiB of loaded scripts; a script's steps pay
- *      for most rehashes and collections */
+ *      for most rehashes and collections; its empty pattern matches only the empty name */
 #define KV_MACHINE_VERSION 12u
 /* The first release that knows a version. */
 const char *kv_machine_release(uint32_t version);
