@@ -131,9 +131,14 @@ target_link_libraries(kv_coordination_play PRIVATE kv)
 add_executable(kv_crowd integration/cluster/crowd.c)
 target_link_libraries(kv_crowd PRIVATE kv PkgConfig::UV)
 
+# The client of libkv in tests/lifecycle.
+add_executable(kv_lifecycle_client lifecycle/clients/library.c)
+target_link_libraries(kv_lifecycle_client PRIVATE kv)
+
 # What the pytest files run or install. tests/break/run builds only this for them.
 add_custom_target(pytest_programs)
-add_dependencies(pytest_programs kvd kvctl kvbench kv_shared kv_static kv_coordination_play kv_crowd kv_check_history)
+add_dependencies(pytest_programs kvd kvctl kvbench kv_shared kv_static kv_coordination_play kv_crowd kv_check_history
+                                 kv_lifecycle_client)
 
 # One ctest test for a pytest file; its single cases are counted by tests/run from the XML report.
 # Debian's Python, since the modules come from Debian packages. Further arguments: test properties.
@@ -172,7 +177,7 @@ set(early COST 100)
 file(GLOB_RECURSE pytest_files CONFIGURE_DEPENDS layers/test_*.py integration/test_*.py fault/test_*.py fuzz/test_*.py memory/test_*.py
      lifecycle/test_*.py)
 foreach(file ${pytest_files})
-    if(file MATCHES "/layers/")
+    if(file MATCHES "/layers/|/test_ledgers")
         kv_add_pytest(unit ${file} 60)
     elseif(file MATCHES "/test_compose")
         # After the clients: the background jobs of tests/run do not yield to docker, which has its own cgroups.

@@ -94,15 +94,17 @@ class Etcd:
 
     Errors raise grpc.RpcError. RangeStream, Snapshot, Observe and HealthWatch return iterators.
     `metadata` goes with every call, such as {"token": ...} or {"hasleader": "true"}.
+    With `waits` a call waits for a connection, which is tried once a second, as by etcd's client.
     """
 
-    def __init__(self, port, credentials=None, metadata=None, timeout_s=PATIENCE_S):
+    def __init__(self, port, credentials=None, metadata=None, timeout_s=PATIENCE_S, waits=False):
+        backoff_ms = 1000 if waits else 100
         options = [
             ("grpc.max_receive_message_length", -1),
             ("grpc.enable_http_proxy", 0),
             ("grpc.use_local_subchannel_pool", 1),
-            ("grpc.initial_reconnect_backoff_ms", 100),
-            ("grpc.max_reconnect_backoff_ms", 100),
+            ("grpc.initial_reconnect_backoff_ms", backoff_ms),
+            ("grpc.max_reconnect_backoff_ms", backoff_ms),
         ]
         target = f"ipv4:{HOST}:{port}"
         self.channel = (
@@ -112,13 +114,15 @@ class Etcd:
         )
         self.metadata = dict(metadata or {})
         self.timeout_s = timeout_s
+        self.waits = waits
 
     def _stub(self, kind, method):
         request, response = types_of(method)
         return kind(PATHS[method], request.SerializeToString, response.FromString)
 
     def _options(self):
-        return {"timeout": self.timeout_s, "metadata": tuple(self.metadata.items())}
+        return {"timeout": self.timeout_s, "metadata": tuple(self.metadata.items()),
+                "wait_for_ready": self.waits}
 
     def call(self, method, request):
         kind = self.channel.unary_stream if method in GIVE_STREAMS else self.channel.unary_unary

@@ -1,0 +1,157 @@
+"""The procedures of the manual. Each takes a Life, and names its section in docs/."""
+
+import contextlib
+import itertools
+import re
+import shutil
+import signal
+import ssl
+
+from backups import run
+from kvcluster import HOST, KVD, MIB, kv, wait_until
+from ledgers import EVICTED, LOST, SAVED
+from life import BLOB_BYTES, limit_in_force
+from services import APP, SETTING, Configured, Counter, Writer
+
+
+def free_bytes(status):
+    return limit_in_force(status) - status.used_bytes + status.history_bytes
+
+
+def upgrade(life):
+    """operations/upgrade.md"""
+    for host in life.hosts.restart_order():
+        assert host.terminate() == 0
+        life.change_setting()
+        host.release = None
+        host.start()
+    before = life.status()
+    life.hosts.operate("cluster", "upgrade")
+    life.start_services()
+    life.wait_working()
+    after = life.status()
+    assert after.active_machine_version == after.machine_version
+    # The clients write less than a MiB meanwhile.
+    assert free_bytes(after) > free_bytes(before) - MIB, (
+        f"the upgrade took room: {free_bytes(before)} free bytes, then {free_bytes(after)}")
+
+
+def reload_certificates(host):
+    def reloads():
+        return host.metrics()['kvd_tls_reloads_total{for="peers"}']
+
+    before = reloads()
+    host.signal(signal.SIGHUP)
+    wait_until(lambda: reloads() > before, f"host {host.number} reloads its certificates")
+
+
+def renew_certificates(life):
+    """operations/peer-tls.md#renew-and-revoke"""
+    old = [shutil.copy(host.certificate, life.folder) for host in life.hosts]
+    for host in life.hosts:
+        host.issue_certificate()
+        reload_certificates(host)
+        served = ssl.get_server_certificate((HOST, host.ports["client"]))
+        assert served in host.certificate.read_text(), "a new connection gets the old certificate"
+    for certificate in old:
+        life.hosts.cert("revoke", certificate)
+    for host in life.hosts:
+        reload_certificates(host)
+
+
+def by_role(life):
+    """Returns the hosts in a random order. The seed decides on the position of the leader."""
+    leader = life.hosts.leader()
+    return life.chance.sample(sorted(life.hosts, key=lambda host: host is leader), 3)
+
+
+def replace_member(life):
+    """operations/members.md#replace-a-member"""
+    lost, member, _ = by_role(life)
+    node_id = lost.ask_status().node_id
+    lost.lose()
+    life.change_setting()
+    lost.join(member, f"--replaces={node_id}")
+    life.hosts.operate("member", "wait", "--removed", node_id)
+
+
+def roll_back(life):
+    """guide/service-configuration.md#edit-and-roll-back"""
+    good = life.client.entry(SETTING)
+    life.advance()
+    life.hosts.operate("rollback", APP, "--to", good.mod_revision)
+    life.values.append(good.value.decode())
+
+
+def fill_and_cure(life):
+    """operations/alerts.md#kvdstorefull"""
+    refusals = {service: service.ledger.count("refused") for service in life.running
+                if isinstance(service, Writer) and not service.is_cache}
+    keys = (b"junk/%d" % i for i in itertools.count())
+
+    def fill(size):
+        while (reply := client.put(next(keys), bytes(size))).code != kv.NO_SPACE:
+            # An election may interrupt a put.
+            assert reply.code in (kv.OK, kv.NO_LEADER, kv.OUTCOME_UNKNOWN), reply
+
+    def all_are_refused():
+        for size in BLOB_BYTES, 16384, 1024, 64, 0:
+            fill(size)
+        return all(service.ledger.count("refused") > count for service, count in refusals.items())
+
+    with contextlib.closing(life.hosts.leader().client()) as client:
+        wait_until(all_are_refused, "each writer learns that the store is full")
+    assert life.hosts.operate("get", SETTING).strip() == life.values[-1]
+    life.hosts.operate("del", "--prefix", "junk/")
+    life.mark(EVICTED)
+
+
+def begin_again(life, first, instructions, value):
+    """Starts the node that `kvd restore` or `kvd recover` has made, and adds two nodes."""
+    life.values.append(value)
+    first.membership = ["--node-id=" + re.search(r"--node-id (\d+)", instructions)[1]]
+    first.start()
+    # These clients know all addresses, so one node is enough for them.
+    life.wait_working(kinds=(Configured, Counter))
+    for host in life.hosts:
+        if host is not first:
+            host.join(first)
+    life.hosts.operate("member", "wait", "--voters", 3)
+    life.client.close()
+    life.connect()
+
+
+def restore(life):
+    """operations/backup.md#restore-a-backup"""
+    backup, value = life.folder / "backup.snap", life.values[-1]
+    life.mark(SAVED)
+    life.hosts.operate("snapshot", "save", backup)
+    life.advance()
+    hosts = by_role(life)
+    for host in hosts:
+        host.lose()
+    life.mark(LOST)
+    instructions, _ = run(KVD, "restore", backup, "--data-dir", hosts[0].directory)
+    backup.unlink()
+    begin_again(life, hosts[0], instructions, value)
+
+
+def lose_quorum(life):
+    """operations/backup.md#disaster-recovery-after-loss-of-quorum"""
+    survivor, *others = by_role(life)
+    life.mark(SAVED)
+    committed = life.status().commit_index
+    wait_until(lambda: survivor.ask_status().applied_index >= committed, "the survivor catches up")
+    for host in others:
+        host.lose()
+    wait_until(lambda: not survivor.serves(), "the survivor misses its quorum")
+    cluster_id = survivor.ask_status().cluster_id
+    assert survivor.terminate() == 0
+    life.mark(LOST)
+    recover = [KVD, "recover", "--data-dir", survivor.directory]
+    print(*run(*recover))
+    instructions, _ = run(*recover, "--force-new-cluster", "--yes-lose", cluster_id)
+    begin_again(life, survivor, instructions, life.values[-1])
+
+
+AFTER_UPGRADE = [renew_certificates, replace_member, roll_back, fill_and_cure, restore, lose_quorum]

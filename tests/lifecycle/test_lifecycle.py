@@ -1,0 +1,46 @@
+"""One cluster goes through the procedures of the manual, under clients that are never restarted."""
+
+import random
+import shutil
+import time
+
+import pytest
+
+import chance
+import node_package
+import released
+import released_build
+import steps
+from ended import SANITIZE
+from life import Life
+
+pytestmark = pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer does not fit the memory cap")
+LONG_FORM = [(released.ALL[seed % len(released.ALL)], seed) for seed in chance.seeds(0, 20)]
+SHORT_FORM = [(release, 0) for release in released_build.WANTED]
+
+
+@pytest.fixture(scope="module")
+def package(tmp_path_factory):
+    return node_package.checkout(tmp_path_factory.mktemp("tree"))
+
+
+@pytest.mark.parametrize("release, seed", [
+    pytest.param(release, seed, id=f"{release.name}-seed-{seed}")
+    for release, seed in LONG_FORM or SHORT_FORM])
+def test_clients_outlive_each_step(release, seed, package, tmp_path, tmp_path_factory):
+    released_build.build_once(release)
+    released_build.check(release, tmp_path_factory.mktemp("release"))
+    with Life(tmp_path, random.Random(seed)) as life:
+        later = list(steps.AFTER_UPGRADE)
+        if seed:
+            life.chance.shuffle(later)
+        began = time.monotonic()
+        life.begin(release, package)
+        life.settle()
+        for step in steps.upgrade, *later:
+            print(f"{time.monotonic() - began:.0f} s: {step.__name__}, docs/{step.__doc__}")
+            step(life)
+            life.settle()
+        assert len(life.running) == len(life.services)
+    for host in life.hosts:
+        shutil.rmtree(host.directory)
