@@ -435,7 +435,7 @@ static void close_idle(struct kv_session *session)
 /* No deadline ends them soon: only a question shows whether the node lives. */
 static bool is_patient(const struct kv_request *request)
 {
-    return request->waits || request->endless;
+    return request->waits || request->lasts || request->endless;
 }
 
 static void send_queue(struct kv_session *session, uint64_t now_ns)
@@ -512,12 +512,12 @@ void kv_session_on_closed(struct kv_session *outer, uint64_t now_ns, unsigned i,
     kv_session_steer(session, now_ns);
 }
 
-/* Pops that wait are silent for minutes, which says nothing of their node. */
+/* Blocking pops and snapshots are silent for minutes, which says nothing of their node. */
 static bool has_only_waits(const struct kv_endpoint *endpoint)
 {
     const struct kv_request *request = kv_request_first(&endpoint->sent);
 
-    while (request && request->waits) {
+    while (request && (request->waits || request->lasts)) {
         request = kv_request_next(request);
     }
     return kv_request_first(&endpoint->sent) && !request;
@@ -587,7 +587,7 @@ void kv_endpoint_on_timer(struct kv_session *session, uint64_t now_ns, struct kv
     for (struct kv_request *request = kv_request_first(&endpoint->sent), *next; request;
          request = next) {
         next = kv_request_next(request);
-        if ((request->read || request->sequence != 0) && !request->had_items &&
+        if ((request->read || request->sequence != 0) && !request->had_items && !request->lasts &&
             now_ns - request->sent_at_ns >= stall_ns) {
             kv_session_recall(session, request, "no answer in time");
         }

@@ -66,6 +66,7 @@ const PROGRAM = {
   get: (scene, options) => submit(scene, { get: { key: 'k' } }, options),
   pop: (scene) => submit(scene, { listPop: { blockMs: 4000 } }, {}),
   renew: (scene) => submit(scene, { leaseKeepAlive: {} }, {}),
+  snapshot: (scene, options) => submit(scene, { snapshotNow: {} }, options),
   passwd: (scene) => submit(scene, { userSet: { name: 'ci', password: 'new' } }, {}),
   result(scene, _, code) {
     if (code === 'none') return assert.deepEqual(scene.results[0], []);

@@ -275,6 +275,9 @@ class Program:
     def renew(self):
         self._request(pb.Request(lease_keep_alive=pb.LeaseKeepAlive()))
 
+    def snapshot(self, **options):
+        self._request(pb.Request(snapshot_now=pb.SnapshotNow()), **options)
+
     def passwd(self):
         self._request(pb.Request(user_set=pb.UserSet(name="ci", password=b"new")))
 

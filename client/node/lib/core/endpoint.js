@@ -333,7 +333,7 @@ class Endpoint {
       if (!session.isDue(this.sinceMs + LIMITS.loginMs)) return;
       this.isStalled = true;
     }
-    if (this.streams.size > 0 || [...this.sent].some((r) => r.isPatient)) this.#probe();
+    if (this.streams.size > 0 || [...this.sent].some((r) => r.isPatient || r.lasts)) this.#probe();
     if (this.isOpen && session.router.endpoints.length > 1) this.#checkStall();
   }
 
@@ -351,7 +351,7 @@ class Endpoint {
   #checkStall() {
     const { session } = this;
     const sent = [...this.sent];
-    if (sent.length > 0 && sent.every((r) => r.blockMs > 0)) return;
+    if (sent.length > 0 && sent.every((r) => r.blockMs > 0 || r.lasts)) return;
     const sinceMs = Math.min(this.#askedMs, sent[0]?.sentMs ?? Infinity);
     if (!session.isDue(Math.max(sinceMs, this.heardMs) + LIMITS.stallMs)) return;
     this.isStalled = true;
@@ -359,7 +359,7 @@ class Endpoint {
     session.wakeAt(session.now + LIMITS.stallMs);
     for (const request of sent) {
       const isSafe = (request.isRead || request.sequence !== 0) && !request.hadItems;
-      if (!isSafe || session.now < request.sentMs + LIMITS.stallMs) continue;
+      if (!isSafe || request.lasts || session.now < request.sentMs + LIMITS.stallMs) continue;
       this.recall(request, 'no answer in time');
     }
   }

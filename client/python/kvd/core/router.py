@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from .. import kv_pb2 as pb
 from ..errors import CLOSED
 from . import limits
+from .call import LASTS
 from .link import Link, State, parse_address
 
 if TYPE_CHECKING:
@@ -267,10 +268,11 @@ class Router:
         if link.is_connecting:
             self._check_connecting(link)
         elif not self.session.credentials.on_timer(link):
-            if link.streams or any(call.waits or call.endless for call in link.sent):
+            # A blocking pop or a snapshot is silent for minutes, which says nothing about its node.
+            slow = [call.waits or call.name in LASTS for call in link.sent]
+            if link.streams or any(slow) or any(call.endless for call in link.sent):
                 self._probe(link)
-            # A blocking pop is silent for minutes, which says nothing about its node.
-            if not (link.sent and all(call.waits for call in link.sent)):
+            if not (slow and all(slow)):
                 self._check_stall(link)
 
     def _check_connecting(self, link: Link) -> None:
@@ -306,6 +308,7 @@ class Router:
         link.stalled = True
         self.turn_away(link)
         for call in list(link.sent):
-            if (call.read or call.sequence) and session.now - call.sent_at >= limits.STALL_MS:
+            may_move = (call.read or call.sequence) and call.name not in LASTS
+            if may_move and session.now - call.sent_at >= limits.STALL_MS:
                 session.recall(call, "no answer in time")
         session.wake(session.now + limits.STALL_MS)

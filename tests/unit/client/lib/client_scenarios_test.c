@@ -553,6 +553,8 @@ static void act(struct scene *scene)
         request(scene, KV__REQUEST__COMMAND_PUT);
     } else if (strcmp(verb, "get") == 0) {
         request(scene, KV__REQUEST__COMMAND_GET);
+    } else if (strcmp(verb, "snapshot") == 0) {
+        request(scene, KV__REQUEST__COMMAND_SNAPSHOT_NOW);
     } else if (strcmp(verb, "pop") == 0) {
         Kv__ListPop pop = KV__LIST_POP__INIT;
 
