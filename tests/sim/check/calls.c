@@ -259,18 +259,26 @@ void history_check_cut(const struct history_cut *cut, struct checkers *checkers)
     }
 }
 
+/* A leader without a memory limit sets both rooms to 0. */
+static bool clears_room(const Kv__ConfigSet *set)
+{
+    return set->value == 0 &&
+           (strcmp(set->name, "memory-room") == 0 || strcmp(set->name, "data-room") == 0);
+}
+
 bool history_is_of_leader(const Kv__Request *request)
 {
-    return request->id == 0 && ((request->command_case == KV__REQUEST__COMMAND_CONFIG_SET &&
-                                 request->config_set->at_bootstrap) ||
-                                (request->command_case == KV__REQUEST__COMMAND_USER_SET &&
-                                 request->user_set->at_bootstrap) ||
-                                (request->command_case == KV__REQUEST__COMMAND_AUTH_SET &&
-                                 request->auth_set->at_bootstrap) ||
-                                request->command_case == KV__REQUEST__COMMAND_COMPACT ||
-                                request->command_case == KV__REQUEST__COMMAND_CACHE_USE ||
-                                request->command_case == KV__REQUEST__COMMAND_SESSION_PARK ||
-                                request->command_case == KV__REQUEST__COMMAND_SESSION_CANCEL);
+    return request->id == 0 &&
+           ((request->command_case == KV__REQUEST__COMMAND_CONFIG_SET &&
+             (request->config_set->at_bootstrap || clears_room(request->config_set))) ||
+            (request->command_case == KV__REQUEST__COMMAND_USER_SET &&
+             request->user_set->at_bootstrap) ||
+            (request->command_case == KV__REQUEST__COMMAND_AUTH_SET &&
+             request->auth_set->at_bootstrap) ||
+            request->command_case == KV__REQUEST__COMMAND_COMPACT ||
+            request->command_case == KV__REQUEST__COMMAND_CACHE_USE ||
+            request->command_case == KV__REQUEST__COMMAND_SESSION_PARK ||
+            request->command_case == KV__REQUEST__COMMAND_SESSION_CANCEL);
 }
 
 const char *history_call_name(const struct history_call *call)

@@ -109,6 +109,10 @@ void sim_settings_draft(struct sim *sim,
     }
     case SIM_SETTING_DATA_LIMIT:
         set->value = sim->profile.cache_prefix ? limit_of_cache(sim) : some_data_limit(sim);
+        /* A node here has no memory limit, so the leader soon takes this one back. */
+        if (set->value % 8 == 1) {
+            set->name = (char *)(uintptr_t) "memory-room";
+        }
         break;
     case SIM_SETTING_NO_DATA_LIMIT:
         break;
