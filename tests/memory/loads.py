@@ -19,9 +19,9 @@ LARGE_KEYS = 12
 
 SCRIPTS = [
     "local s=string.rep('x',1e6) for i=1,500 do redis.call('publish','news',s) end",
-    "local t={} for i=1,500 do t[i]=string.rep('x',1e6)..i end return #t",
+    "local s,t=string.rep('x',1e6),{} for i=1,500 do t[i]=s..i end return #t",
     "local t={} for i=1,500 do t[i]=redis.call('get','large:'..i%12) end return t",
-    "for i=1,300 do redis.call('set','scratch',string.rep('y',1e6)..i) end "
+    "local s=string.rep('y',1e6) for i=1,300 do redis.call('set','scratch',s) end "
     "redis.call('del','scratch')",
     "return redis.call('incr','counter')",
 ]

@@ -17,7 +17,7 @@ from kvcluster import MIB, WITH_REDIS, Cluster, kv
 
 SCHEDULE = released.FIXTURES / released.TENTH.commit / "schedule"
 SCHEDULE_CLUSTER_ID = 2238758573108401797
-WITH_REDIS_PORT = [release for release in released_build.WANTED if release != released.FIRST]
+BEFORE_11 = [release for release in released_build.WANTED if release.machine_version < 11]
 needs_plain_memory = pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer has its own memory")
 
 
@@ -110,13 +110,12 @@ def test_a_half_full_store_keeps_its_cache_and_its_room(source, tmp_path):
 
 
 @needs_plain_memory
-@pytest.mark.parametrize("release", [r for r in released_build.WANTED if r.machine_version < 11],
-                         ids=released.name_of)
+@pytest.mark.parametrize("release", BEFORE_11, ids=released.name_of)
 def test_the_activation_waits_for_memory(release, tmp_path):
     with node_of(release, tmp_path, 100 * MIB) as node:
         assert node.put(b"0", bytes(MIB)).code == kv.OK
         for i in range(1, 70):
-            assert node.kvctl("copy", 0, i).returncode == 0
+            assert node.call(copy=kv.Copy(key=b"0", to=b"%d" % i)).code == kv.OK
     with Cluster(tmp_path, nodes=1, options=["--memory-limit=256MiB"]) as cluster:
         node = cluster.leader()
         reply = node.call(cluster_upgrade=kv.ClusterUpgrade())
@@ -136,8 +135,7 @@ def script(text):
 
 
 @needs_plain_memory
-@pytest.mark.parametrize("release", [r for r in released_build.WANTED if r.machine_version < 11],
-                         ids=released.name_of)
+@pytest.mark.parametrize("release", BEFORE_11, ids=released.name_of)
 def test_a_transaction_writes_64_mib_under_a_low_data_limit(release, tmp_path):
     def write(node):
         copy = kv.Request(copy=kv.Copy(key=b"a", to=b"b"))
@@ -180,8 +178,10 @@ def run_largest(node, sizes):
 
 
 @needs_plain_memory
-@pytest.mark.parametrize("release", WITH_REDIS_PORT, ids=released.name_of)
+@pytest.mark.parametrize("release", LARGEST, ids=released.name_of)
 def test_the_largest_redis_commands_are_answered(release, tmp_path):
+    if release not in released_build.WANTED:
+        pytest.skip("needs KV_ALL_RELEASES")
     sizes = LARGEST[release]
     with node_of(release, tmp_path, 230 * MIB, [WITH_REDIS]) as node, node.redis() as redis:
         for first in range(0, sizes["fields"], 20000):
