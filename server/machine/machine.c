@@ -1,6 +1,7 @@
 #include "server/machine/machine.h"
 
 #include "common/assert.h"
+#include "common/fiber.h"
 #include "common/math/min_max.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/state/hidden.h"
@@ -14,6 +15,8 @@
 /* Of versions that are as much work as an element. */
 enum { WRITTEN_BYTES = 128 };
 enum { EVICT_PAUSE_MS = 100 };
+/* A round of kv_machine_reclaim() frees about so much if all pieces are small. */
+enum { ROUND_BYTES_MIN = 64 * KV_RECLAIM_PER_ENTRY, LARGE_ENTRY_BYTES = 4 * KV_MIB };
 
 int kv_machine_begin(struct kv_machine *machine,
                      uint64_t index,
@@ -153,8 +156,20 @@ void kv_machine_serve_rest(struct kv_machine *machine)
     }
 }
 
+/* A round frees a number of pieces, the oldest first. An entry that replaces much needs more
+ * rounds, or its large versions would pile up behind many small ones. */
+static void reclaim_after_entry(struct kv_machine *machine, uint64_t replaced_bytes)
+{
+    uint64_t n_more = replaced_bytes >= LARGE_ENTRY_BYTES ? replaced_bytes / ROUND_BYTES_MIN : 0;
+
+    for (; kv_machine_reclaim(machine) && n_more > 0; n_more--) {
+        kv_fiber_step_by(machine->reclaim_per_entry);
+    }
+}
+
 void kv_machine_end(struct kv_machine *machine)
 {
+    const uint64_t replaced_bytes = machine->store.history.new_bytes + machine->store.dropped_bytes;
     struct kv_history_limits limits;
 
     kv_machine_expire(machine, KV_EXPIRE_PIECES);
@@ -174,7 +189,7 @@ void kv_machine_end(struct kv_machine *machine)
         kv_history_mark(&machine->store.history, machine->store.revision, machine->cluster_time_ms);
     }
     kv_history_trim(&machine->store.history, &limits);
-    (void)kv_machine_reclaim(machine);
+    reclaim_after_entry(machine, replaced_bytes);
 }
 
 bool kv_machine_reclaim(struct kv_machine *machine)

@@ -129,6 +129,7 @@ uint64_t kv_allowance_loan(const struct kv_machine *machine)
     /* History alone fills the store of a small node. Such a node keeps this much more than the
      * least allowance free for a command (common/budget.c). */
     reserved = kv_min_u64(room / LIMIT_SHARE, less(KV_COMMAND_WRITTEN_BYTES_MAX, own));
+    reserved = kv_min_u64(reserved, store->history.bytes);
     return kv_min_u64(less(room + reserved, used), KV_ALLOWANCE_BORROWING_BYTES_MAX - own);
 }
 
@@ -143,8 +144,8 @@ void kv_allowance_start(struct kv_machine *machine, bool is_write)
     machine->store.written_max = part_of(&machine->settings, KV_ALLOWANCE_WRITTEN);
     machine->store.held.is_shared = flood > 0;
     if (is_write && machine->settings.memory_room_bytes != 0) {
-        machine->store.written_max =
-            kv_max_u64((all + loan) / 2, kv_min_u64(all + loan, KV_COMMAND_WRITTEN_BYTES_MAX));
+        machine->store.written_max = kv_max_u64(
+            machine->store.written_max, kv_min_u64(all + loan, KV_COMMAND_WRITTEN_BYTES_MAX));
     }
 }
 

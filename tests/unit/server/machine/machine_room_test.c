@@ -102,6 +102,22 @@ static void a_write_borrows_the_unused_room(void **state)
     assert_int_equal(write_megabytes(67), KV__CODE__OK);
 }
 
+/* Otherwise a few such writes take more memory than a node has. */
+static void large_versions_are_freed_although_many_small_ones_are_older(void **state)
+{
+    (void)state;
+    rig.checks = false;
+    rig.machine->reclaim_per_entry = KV_RECLAIM_PER_ENTRY;
+    begin_at(12, 8 * KV_MIB);
+    assert_int_equal(write_request(request_of("script { text: 'for i = 1, 20000 do "
+                                              "redis.call(\"incr\", \"n\") end' }")),
+                     KV__CODE__OK);
+    for (unsigned i = 0; i < 3; i++) {
+        assert_int_equal(write_megabytes(12), KV__CODE__OK);
+        assert_false(kv_history_has_dead(&rig.machine->store.history));
+    }
+}
+
 static void surplus_memory_restores_the_bounds_of_version_10(void **state)
 {
     static const enum kv_allowance_part parts[] = {KV_ALLOWANCE_FLOOD_WRITE,
@@ -146,6 +162,7 @@ int main(void)
         TEST(only_version_11_counts_members_twice),
         TEST(memory_room_bounds_the_whole_weight),
         TEST(a_write_borrows_the_unused_room),
+        TEST(large_versions_are_freed_although_many_small_ones_are_older),
         TEST(surplus_memory_restores_the_bounds_of_version_10),
         TEST(loaded_scripts_get_64_mib_and_others_no_more_than_before),
     };
