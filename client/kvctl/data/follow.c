@@ -118,6 +118,9 @@ static int follow_once(struct follower *follower, struct kv_error *error)
         say_away(follow, true, error->message);
     } else if (status == KV_COMPACTED) {
         status = begin_anew(follower, error);
+        if (status == 0 && !follower->is_behind) {
+            say_away(follow, false, "");
+        }
         tell(follow);
         return status;
     }

@@ -114,8 +114,9 @@ bool kvctl_kvd_source_refuse(struct kvctl_kvd_source *kvd, struct kv_slice key)
         kvd->has_advised = true;
         kvctl_move_warn(kvd->move,
                         "the source is a kvd. To keep types and TTLs, run: kvctl -e %s export "
-                        "--lines | kvctl import --lines -",
-                        kvd->move->origin.address);
+                        "--lines | kvctl -e %s import --lines -",
+                        kvd->move->origin.address,
+                        kvd->move->kvctl->endpoints);
     }
     if (kvctl_move_begin_key(kvd->move, key, 0, 0)) {
         kv_format(why, sizeof why, "etcd's API does not show its %s", part);

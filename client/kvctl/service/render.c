@@ -416,6 +416,9 @@ static int render_once(struct render *render)
         render->away = true;
         return known ? (int)kvctl_exit_of(status, false) : kvctl_fail(kvctl, &error);
     }
+    if (render->away) {
+        fputs("kvctl render: the cluster is available again\n", kvctl->err);
+    }
     render->away = false;
     keys->is_sharded = kvctl_is_sharded(kvctl->client);
     kv_buf_init(&content, KVCTL_RENDERED_BYTES_MAX);
@@ -476,8 +479,8 @@ static int wait_for_change(struct render *render)
         kvctl_follow_close(render->follow);
         render->follow = NULL;
     }
-    /* Another cluster answers: the next read reports that, and a restore may still follow. */
-    if (status < 0 && status != KV_COMPACTED) {
+    /* The cluster is away, or another one answers. The next read reports that, and waits. */
+    if (status < 0 && status != KV_COMPACTED && status != KV_CLOSED) {
         return kvctl_fail(render->kvctl, &error);
     }
     pause_ms(debounce_ms ? debounce_ms : DEBOUNCE_DEFAULT_MS);

@@ -162,13 +162,13 @@ void kv_session_end_foreign_streams(struct kv_session *session)
         /* Callbacks may submit other streams, which ask every endpoint again. */
         if (request && request->endless && request->state != KV_REQUEST_SENT &&
             request->handle < newest) {
-            kv_session_end_error(session,
-                                 request,
-                                 KV_COMPACTED,
-                                 "another cluster answers at all endpoints, and only a new client "
-                                 "can use it: %s: %s",
-                                 session->endpoints[0].address,
-                                 session->endpoints[0].error);
+            kv_session_end_error(
+                session,
+                request,
+                KV_COMPACTED,
+                "another cluster answers at all endpoints (restart this program to use it): %s: %s",
+                session->endpoints[0].address,
+                session->endpoints[0].error);
         }
     }
 }

@@ -57,6 +57,7 @@ def test_services_refuse_an_empty_cluster_and_follow_each_restore(cluster, tmp_p
             restore_in_place(cluster, tmp_path / "backup")
             put(cluster, value)
             wait_until(lambda: running.lines()[-1] == page.read_text() == value, value)
+        assert "available again" in running.errors() + render.errors()
 
 
 def test_a_client_does_not_return_to_the_predecessor(cluster, tmp_path):

@@ -157,7 +157,7 @@ def test_keys_of_a_kvd_are_copied_whole_or_refused(empty, new, move, tmp_path_fa
             source.kvctl("expire", "s", "1h")
             wait_until(lambda: pairs() == {b"n": b"1"}, "the copy without a TTL is deleted")
 
-        assert f"kvctl -e {source.endpoints()} export --lines | kvctl import --lines -" in errors
+        assert f"kvctl -e {source.endpoints()} export --lines | kvctl -e 127.0.0.1:" in errors
         move("--lines", "-", stdin=ctl(source.endpoints(), "export", "--lines")[1].encode())
         password = enable_users(source, folder)[-1]
         login = "--source-user", "app", "--source-password-file", password, "--source-ca", ca.cert

@@ -66,7 +66,7 @@ function endForeignStreams(session) {
   const isUseless = (e) => e.hasFailed && (e.isLearned || e.isForeign);
   if (router.current || !router.endpoints.every(isUseless)) return;
   router.forgetRefusals();
-  const why = 'another cluster answers at all endpoints, and only a new client can use it';
+  const why = 'another cluster answers at all endpoints (restart this program to use it)';
   for (const request of [...session.requests].filter((r) => r.isEndless && !r.isSent)) {
     session.fail(request, 'COMPACTED', `${why}: ${describeForeign(session)}`);
   }

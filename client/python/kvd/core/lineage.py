@@ -77,7 +77,7 @@ def end_foreign_streams(session: Session) -> None:
     ):
         return
     router.forget_refusals()
-    why = "another cluster answers at all endpoints, and only a new client can use it"
+    why = "another cluster answers at all endpoints (restart this program to use it)"
     for call in list(session.calls):
         if call.endless and not call.wire_id:
             session.fail(call, pb.COMPACTED, f"{why}: {describe_foreign(session)}")
