@@ -19,8 +19,11 @@ BLOB_BYTES = MIB // 2
 MEMBER_BYTES, MEMBERS, MEMBERS_PER_CALL = 1000, 6000, 250
 
 
-def limit_in_force(status):
-    return min(filter(None, [status.data_limit_bytes, status.data_room_bytes]))
+def sure_limit(status):
+    """Returns the data limit in force, less its uncertainty. The setting data-room follows the
+    leader's memory, which grows by 2 MiB at a time, and may lag by 1/64."""
+    room = status.data_room_bytes
+    return room - 2 * MIB - room // 64 if room else status.data_limit_bytes
 
 
 class Life(contextlib.ExitStack):
@@ -54,7 +57,7 @@ class Life(contextlib.ExitStack):
             self.client.zset_add("schedule", members)
             self.checksums.update({score: zlib.crc32(name) for name, score in members.items()})
         leader = self.hosts.leader()
-        while (status := leader.ask_status()).used_bytes < FULLNESS * limit_in_force(status):
+        while (status := leader.ask_status()).used_bytes < FULLNESS * sure_limit(status):
             key, value = b"blobs/%d" % len(self.checksums), source.randbytes(BLOB_BYTES)
             self.client.put(key, value)
             self.checksums[key] = zlib.crc32(value)

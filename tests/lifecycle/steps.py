@@ -10,12 +10,18 @@ import ssl
 from backups import run
 from kvcluster import HOST, KVD, MIB, kv, wait_until
 from ledgers import EVICTED, LOST, SAVED
-from life import BLOB_BYTES, limit_in_force
+from life import BLOB_BYTES, sure_limit
 from services import APP, SETTING, Configured, Counter, Writer
 
 
-def free_bytes(status):
-    return limit_in_force(status) - status.used_bytes + status.history_bytes
+def check_room(before, after):
+    """Checks the free room below data-limit, and below the limit that the memory sets."""
+    for old, new in [(before.data_limit_bytes, after.data_limit_bytes),
+                     (sure_limit(before), after.data_room_bytes or after.data_limit_bytes)]:
+        was_free = old - before.used_bytes + before.history_bytes
+        free = new - after.used_bytes + after.history_bytes
+        # The clients write less than a MiB meanwhile.
+        assert free > was_free - MIB, f"the upgrade took room: {was_free} free bytes, then {free}"
 
 
 def upgrade(life):
@@ -31,9 +37,7 @@ def upgrade(life):
     life.wait_working()
     after = life.status()
     assert after.active_machine_version == after.machine_version
-    # The clients write less than a MiB meanwhile.
-    assert free_bytes(after) > free_bytes(before) - MIB, (
-        f"the upgrade took room: {free_bytes(before)} free bytes, then {free_bytes(after)}")
+    check_room(before, after)
 
 
 def reload_certificates(host):
