@@ -451,6 +451,7 @@ kv_store_grow(struct kv_store *store, void *array, size_t n, size_t *capacity, s
     *capacity = *capacity > 0 ? 2 * *capacity : 16;
     larger = kv_store_alloc(store, *capacity * item_size);
     if (n > 0) {
+        kv_fiber_prepare_copy(larger, n * item_size);
         memcpy(larger, array, n * item_size);
     }
     return larger;
