@@ -181,7 +181,7 @@ def run_largest(node, sizes):
 @pytest.mark.parametrize("release", LARGEST, ids=released.name_of)
 def test_the_largest_redis_commands_are_answered(release, tmp_path):
     if release not in released_build.WANTED:
-        pytest.skip("needs KV_ALL_RELEASES")
+        pytest.skip("tests/run --label released builds this release")
     sizes = LARGEST[release]
     with node_of(release, tmp_path, 230 * MIB, [WITH_REDIS]) as node, node.redis() as redis:
         for first in range(0, sizes["fields"], 20000):
