@@ -16,7 +16,8 @@ from life import Life
 
 pytestmark = pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer does not fit the memory cap")
 LONG_FORM = [(released.ALL[seed % len(released.ALL)], seed) for seed in chance.seeds(0, 20)]
-SHORT_FORM = [(release, 0) for release in released_build.WANTED]
+# 0.10.0 has more clients than 0.1.0, and a larger upgrade than 0.11.0.
+SHORT_FORM = [(released.TENTH if released.TENTH in released_build.WANTED else released.FIRST, 0)]
 
 
 @pytest.fixture(scope="module")

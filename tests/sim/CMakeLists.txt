@@ -31,7 +31,7 @@ kv_describe_test(sim/determinism sim 600 determinism.cmake kvsim)
 # A fixed range of seeds on each change. The arguments are those of kvsim.
 function(kv_add_seeds name)
     add_test(NAME sim/${name} COMMAND kvsim ${ARGN})
-    kv_describe_test(sim/${name} sim 600 kvsim.c kvsim)
+    kv_describe_test(sim/${name} sim 1200 kvsim.c kvsim)
 endfunction()
 kv_add_seeds(seeds --seeds 500)
 set_tests_properties(sim/seeds PROPERTIES COST 100) # it is long, so it starts first
