@@ -288,7 +288,11 @@ class InMemory:
 def test_a_command_may_come_with_the_handshake_and_answers_share_a_record(either):
     client = InMemory(either)
     client.tls.write(encode("PING") * 100)
-    assert client.read() == b"+PONG\r\n" * 100
+    records, expected = [], b"+PONG\r\n" * 100
+    while sum(map(len, records)) < len(expected):
+        records.append(client.read())
+    # A slow node sends what it has after each KV_NET_SLICE_NS.
+    assert b"".join(records) == expected and len(records) <= 20
 
 
 def test_records_may_come_byte_by_byte(either):
