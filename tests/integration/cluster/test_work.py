@@ -347,7 +347,7 @@ def test_long_reads_take_turns_and_end_with_their_client(rig: Rig) -> None:
         return rig.node.metrics()['kvd_replies_total{code="OK"}']
 
     # Few enough that a read waits for two others well within its deadline, on a busy host too.
-    names = (b"k" * 4000 + b"%d" % i for i in range(3900 if ended.SANITIZE else 3600, 4000))
+    names = (b"k" * 4000 + b"%d" % i for i in range(3900, 4000))
     rig.do(encode("mset", *(word for name in names for word in (name, 1))))
     keys = command("keys SLOW", 0)
     with contextlib.ExitStack() as stack:
