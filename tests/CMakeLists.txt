@@ -183,8 +183,7 @@ foreach(file ${pytest_files})
         # After the clients: the background jobs of tests/run do not yield to docker, which has its own cgroups.
         kv_add_pytest(container ${file} 1200 ${alone} COST 1)
     elseif(file MATCHES "/test_roots")
-        # tests/run gives it a pass of its own.
-        kv_add_pytest(roots ${file} 3000 ${early})
+        kv_add_pytest(roots ${file} 3000 ${alone} ${early})
     elseif(file MATCHES "/test_packages_")
         kv_add_pytest(packages ${file} 3000 ${alone})
     elseif(file MATCHES "/test_(redis_clients|memcached_clients|node_(core|calls|throwaway)|etcd_apiserver|django_batches|lock_queue|sidekiq|languages)")
@@ -218,6 +217,17 @@ foreach(file ${pytest_files})
 endforeach()
 
 add_subdirectory(fuzz)
+
+# A plain tests/run leaves out the tests with the second label slow. Most of them need large data.
+set_property(TEST
+    fault/full_disk fault/libkv_follow fault/libkv_secured fault/turns
+    integration/crash_loop integration/etcd_large integration/inspect integration/kvctl_files integration/move_newest
+    integration/overload integration/redis_expiry integration/redis_large integration/redis_long_strings
+    integration/redis_script_sizes integration/redis_sizes integration/released integration/released_sizes
+    integration/shard_backups integration/snapshots integration/work
+    memory/dynamodb_memory memory/floods memory/large_commands memory/memory memory/resharding memory/sizes
+    property/machine_packing_test property/machine_snapshot_damage_test property/raft_snapshot_crash_test
+    APPEND PROPERTY LABELS slow)
 
 get_property(index GLOBAL PROPERTY KV_TEST_INDEX)
 file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/index.txt "${index}")

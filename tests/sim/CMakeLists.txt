@@ -28,19 +28,19 @@ add_test(NAME sim/determinism COMMAND ${CMAKE_COMMAND} -DKVSIM=$<TARGET_FILE:kvs
                                       -P ${CMAKE_CURRENT_SOURCE_DIR}/determinism.cmake)
 kv_describe_test(sim/determinism sim 600 determinism.cmake kvsim)
 
-# A fixed range of seeds on each change. The arguments are those of kvsim.
+# A fixed range of seeds on each change; .ci/nightly runs new ones. The arguments are those of kvsim.
 function(kv_add_seeds name)
     add_test(NAME sim/${name} COMMAND kvsim ${ARGN})
     kv_describe_test(sim/${name} sim 1200 kvsim.c kvsim)
 endfunction()
-kv_add_seeds(seeds --seeds 500)
+kv_add_seeds(seeds --seeds 200)
 set_tests_properties(sim/seeds PROPERTIES COST 100) # it is long, so it starts first
 # Members that come and go.
-kv_add_seeds(members --profile members --seeds 60)
+kv_add_seeds(members --profile members --seeds 30)
 # Users whose rights change.
-kv_add_seeds(users --profile users --seeds 40)
+kv_add_seeds(users --profile users --seeds 20)
 # Clients of etcd's API.
-kv_add_seeds(etcd --profile etcd --seeds 20)
+kv_add_seeds(etcd --profile etcd --seeds 10)
 # Clients of DynamoDB's API.
 kv_add_seeds(dynamodb --profile dynamodb --seeds 6)
 # Leader leases, with clocks up to the bound of their drift and beyond it.
@@ -49,6 +49,7 @@ kv_add_seeds(drift --profile drift --seeds 2000)
 set_tests_properties(sim/drift PROPERTIES PASS_REGULAR_EXPRESSION "seed [0-9]+: stale: ")
 # Several clusters, whose slots move.
 kv_add_seeds(shards --profile shards --seeds 100)
+set_property(TEST sim/members sim/users sim/etcd sim/leases sim/drift APPEND PROPERTY LABELS slow)
 
 # KV_LONG (tests/run --long) adds many more, and demands that every listed rare path was taken.
 function(kv_add_many_seeds name)
