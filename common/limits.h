@@ -625,6 +625,8 @@
 #define KV_CLIENT_OUT_BYTES_MAX \
     (32 * KV_MIB) /* packed for one connection and not yet taken; the rest waits its turn */
 #define KV_CLIENT_CONNECT_TIMEOUT_MS 2000 /* connection and hello; then it counts as failed */
+/* The same after a timeout. A DNS lookup takes 5 s while the first name server is down. */
+#define KV_CLIENT_SLOW_CONNECT_TIMEOUT_MS 10000
 #define KV_CLIENT_TRY_NEXT_MS 150 /* a connection that takes longer is overtaken by another */
 /* A node hashes a password, and refuses a wrong one late. Another node is asked after so long. */
 #define KV_CLIENT_LOGIN_MS (2 * KV_LOGIN_REFUSAL_MS)

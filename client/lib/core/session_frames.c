@@ -298,6 +298,7 @@ static int on_hello_reply(struct kv_session *session,
     kv_session_forget_refusals(session);
     endpoint->state = KV_LINK_READY;
     endpoint->failures = 0;
+    endpoint->timed_out = false;
     endpoint->error[0] = '\0';
     endpoint->node_id = hello->node_id;
     endpoint->leader_id = hello->leader_id;

@@ -32,6 +32,25 @@ static bool is_usable(const struct kv_session *session, unsigned i)
            !session->endpoints[i].stalled && !is_shunned(session, i);
 }
 
+static bool is_opening(const struct kv_endpoint *endpoint)
+{
+    return endpoint->state == KV_LINK_CONNECTING || endpoint->state == KV_LINK_GREETING;
+}
+
+/* Tells whether an attempt to connect is in its added time. No request waits for it then. */
+static bool is_late(struct kv_session *session, const struct kv_endpoint *endpoint)
+{
+    const uint64_t usual_ns = endpoint->since_ns + KV_CLIENT_CONNECT_TIMEOUT_MS * KV_NS_PER_MS;
+
+    if (!is_opening(endpoint) || !endpoint->timed_out) {
+        return false;
+    }
+    if (session->now_ns < usual_ns) {
+        kv_session_wake_at(session, usual_ns);
+    }
+    return session->now_ns >= usual_ns;
+}
+
 /* ---------------------------------------------------------------- going down */
 
 static void reset_link(struct kv_endpoint *endpoint)
@@ -170,6 +189,7 @@ static unsigned learn(struct kv_session *session, const char *text)
         endpoint->is_foreign = false;
         endpoint->failures = 0;
         endpoint->has_failed = false;
+        endpoint->timed_out = false;
         endpoint->refusal = 0;
         endpoint->node_id = 0;
         endpoint->retry_at_ns = 0;
@@ -258,7 +278,8 @@ void kv_session_turn_away(struct kv_session *session, const struct kv_endpoint *
     }
     /* Many requests may say the same: only the first turns. */
     if (next != i && session->current == i &&
-        (session->want == KV_SESSION_NONE || session->want == i)) {
+        (session->want == KV_SESSION_NONE || session->want == i ||
+         is_late(session, &session->endpoints[session->want]))) {
         session->want = next;
         if (!endpoint->stalled && is_only_kept(session, next)) {
             /* A new hello sends the client back if its node still leads. */
@@ -331,12 +352,10 @@ static void choose_current(struct kv_session *session)
     }
 }
 
-static bool is_connecting(const struct kv_session *session)
+static bool is_connecting(struct kv_session *session)
 {
     for (unsigned i = 0; i < session->n_endpoints; i++) {
-        enum kv_link_state state = session->endpoints[i].state;
-
-        if (state == KV_LINK_CONNECTING || state == KV_LINK_GREETING) {
+        if (is_opening(&session->endpoints[i]) && !is_late(session, &session->endpoints[i])) {
             return true;
         }
     }
@@ -380,8 +399,7 @@ static void connect_any(struct kv_session *session, uint64_t now_ns)
     for (unsigned i = 0; i < session->n_endpoints; i++) {
         struct kv_endpoint *endpoint = &session->endpoints[i];
 
-        if ((endpoint->state == KV_LINK_CONNECTING || endpoint->state == KV_LINK_GREETING) &&
-            now_ns < kv_credentials_overtake_ns(endpoint)) {
+        if (is_opening(endpoint) && now_ns < kv_credentials_overtake_ns(endpoint)) {
             kv_session_wake_at(session, kv_credentials_overtake_ns(endpoint));
             return;
         }
@@ -537,14 +555,16 @@ static void
 watch_connecting(struct kv_session *session, uint64_t now_ns, struct kv_endpoint *endpoint)
 {
     const bool waits_for_hash = endpoint->login.is_slow || endpoint->login.is_needed;
-    const uint64_t limit_ms =
-        waits_for_hash ? KV_CLIENT_LOGIN_TIMEOUT_MS : KV_CLIENT_CONNECT_TIMEOUT_MS;
+    const uint64_t connect_ms =
+        endpoint->timed_out ? KV_CLIENT_SLOW_CONNECT_TIMEOUT_MS : KV_CLIENT_CONNECT_TIMEOUT_MS;
+    const uint64_t limit_ms = waits_for_hash ? KV_CLIENT_LOGIN_TIMEOUT_MS : connect_ms;
     const uint64_t limit_ns = endpoint->since_ns + limit_ms * KV_NS_PER_MS;
 
     if (now_ns < limit_ns) {
         kv_session_wake_at(session, limit_ns);
         return;
     }
+    endpoint->timed_out = !session->impatient;
     kv_endpoint_lose(session,
                      now_ns,
                      endpoint,
@@ -558,7 +578,7 @@ void kv_endpoint_on_timer(struct kv_session *session, uint64_t now_ns, struct kv
     uint64_t stall_ns = KV_CLIENT_STALL_MS * KV_NS_PER_MS;
     uint64_t base_ns;
 
-    if (endpoint->state == KV_LINK_CONNECTING || endpoint->state == KV_LINK_GREETING) {
+    if (is_opening(endpoint)) {
         watch_connecting(session, now_ns, endpoint);
         return;
     }

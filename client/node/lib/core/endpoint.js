@@ -30,6 +30,7 @@ class Endpoint {
   error = ''; // why it failed last
   refusal = null; // the code of that failure, if another try does not cure it
   hasFailed = false;
+  timedOut = false; // an attempt to connect has, since the last hello
   failures = 0;
   retryMs = 0;
   shunnedMs = 0;
@@ -51,6 +52,11 @@ class Endpoint {
 
   get isOpening() {
     return this.state === 'connecting' || this.state === 'greeting';
+  }
+
+  /** Whether an attempt to connect is in its added time. No request waits for it then. */
+  get isLate() {
+    return this.isOpening && this.timedOut && this.session.isDue(this.sinceMs + LIMITS.connectMs);
   }
 
   get isOpen() {
@@ -264,6 +270,7 @@ class Endpoint {
     login.onAccepted(this, hello.login);
     router.forgetRefusals();
     Object.assign(this, { state: 'ready', failures: 0, error: '', nodeId: hello.nodeId });
+    this.timedOut = false;
     this.leaderId = hello.leaderId;
     this.requestsMax = Math.min(
       Number(hello.limits?.connectionRequests) || Infinity,
@@ -321,8 +328,10 @@ class Endpoint {
   onTimer() {
     const { session, login } = this;
     if (this.isOpening) {
-      const limitMs = login.isSlow || login.isNeeded ? LIMITS.loginTimeoutMs : LIMITS.connectMs;
+      const connectMs = this.timedOut ? LIMITS.slowConnectMs : LIMITS.connectMs;
+      const limitMs = login.isSlow || login.isNeeded ? LIMITS.loginTimeoutMs : connectMs;
       if (!session.isDue(this.sinceMs + limitMs)) return;
+      this.timedOut = true;
       return this.lose(
         this.state === 'connecting' ? 'timed out while connecting' : 'no answer to the hello',
       );

@@ -18,6 +18,7 @@ module.exports = Object.freeze({
   lastTryMs: 50,
   stopMs: 1000,
   connectMs: 2000,
+  slowConnectMs: 10000,
   tryNextMs: 150,
   loginMs: 2000,
   loginTimeoutMs: 10000,

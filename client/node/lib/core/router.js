@@ -103,7 +103,8 @@ class Router {
     const next = this.#from(this.endpoints.indexOf(endpoint)).find(
       (e) => e !== endpoint && !e.isShunned,
     );
-    if (!next || this.current !== endpoint || (this.want && this.want !== endpoint)) return;
+    const isFree = !this.want || this.want === endpoint || this.want.isLate;
+    if (!next || this.current !== endpoint || !isFree) return;
     this.want = next;
     const isOnlyKept = this.session.now < next.keptMs && !next.questionId && next.byId.size === 0;
     // A new hello sends the client back if its node still leads.
@@ -180,7 +181,7 @@ class Router {
   send() {
     const { session, current } = this;
     if (!current || current.login.isNeeded) return;
-    if (!current.isUsable && this.endpoints.some((e) => e.isOpening)) return;
+    if (!current.isUsable && this.endpoints.some((e) => e.isOpening && !e.isLate)) return;
     if (this.want && !session.isDue(this.holdMs)) return;
     for (const request of session.queue) {
       if (current.sent.size + current.abandoned >= current.requestsMax) return;

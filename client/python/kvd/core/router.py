@@ -175,12 +175,21 @@ class Router:
 
     def turn_away(self, link: Link) -> None:
         """Wants the next endpoint. Of many calls that say so only the first turns."""
-        if self.current is link and self.want in (None, link):
+        is_free = not self.want or self.want is link or self._is_late(self.want)
+        if self.current is link and is_free:
             others = self._from(self.links.index(link))[1:]
             self.want = next((other for other in others if not self._is_shunned(other)), self.want)
             if self.want and not link.stalled and self._is_only_kept(self.want):
                 # A new hello sends the client back if its node still leads.
                 self.reconnect(self.want, "")
+
+    def _is_late(self, link: Link) -> bool:
+        """Tells whether an attempt to connect is in its added time. No call waits for it then."""
+        usual_end = link.since + limits.CONNECT_TIMEOUT_MS
+        return link.is_connecting and link.timed_out and self.session.is_due(usual_end)
+
+    def awaits_connection(self) -> bool:
+        return any(link.is_connecting and not self._is_late(link) for link in self.links)
 
     def _is_only_kept(self, link: Link) -> bool:
         is_used = link is self.current or link.question_id or link.sent or link.streams
@@ -277,9 +286,10 @@ class Router:
 
     def _check_connecting(self, link: Link) -> None:
         hashes = link.login.is_slow or link.login.is_needed
-        limit = limits.LOGIN_TIMEOUT_MS if hashes else limits.CONNECT_TIMEOUT_MS
-        if not self.session.is_due(link.since + limit):
+        limit = limits.SLOW_CONNECT_TIMEOUT_MS if link.timed_out else limits.CONNECT_TIMEOUT_MS
+        if not self.session.is_due(link.since + (limits.LOGIN_TIMEOUT_MS if hashes else limit)):
             return
+        link.timed_out = True
         if link.state is State.CONNECTING:
             self.lose(link, "timed out while connecting")
         else:

@@ -344,7 +344,7 @@ class Session:
         router = self.router
         if link.login.is_needed or (router.want and not self.is_due(router.hold_until)):
             return
-        if not router.is_usable(link) and any(other.is_connecting for other in router.links):
+        if not router.is_usable(link) and router.awaits_connection():
             return
         while self.queue and len(link.sent) + link.abandoned < link.requests_max:
             call = self.queue.first()
@@ -451,7 +451,7 @@ class Session:
         self.credentials.accepted(link, hello.login)
         self.router.forget_refusals()
         link.state, link.failures, link.error, link.node_id = State.READY, 0, "", hello.node_id
-        link.leader_id = hello.leader_id
+        link.leader_id, link.timed_out = hello.leader_id, False
         most = limits.CONNECTION_REQUESTS_MAX
         link.requests_max = min(hello.limits.connection_requests or most, most)
         has_members = not self.stay and hello.machine_version >= limits.MEMBERS_VERSION
