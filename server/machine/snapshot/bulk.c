@@ -12,9 +12,15 @@ enum {
     LOOSE_SHARE = 4, /* of the store's memory: beyond it, hot leaves are packed too */
 };
 
+/* Large values are not in the slabs, but take from the same share. */
+static uint64_t held_bytes(const struct kv_store *store)
+{
+    return store->slabs.used_bytes + store->slabs.plain_bytes;
+}
+
 static bool is_memory_plentiful(const struct kv_store *store)
 {
-    return store->slabs.used_bytes < kv_budget_store_share() / LOOSE_SHARE;
+    return held_bytes(store) < kv_budget_store_share() / LOOSE_SHARE;
 }
 
 /* Guesses whether the changes after the base replace much of the leaf, from as many revisions
@@ -52,7 +58,7 @@ static void pack_trees(struct kv_machine_loader *loader)
     }
     kv_sweep_run(store, INT64_MAX);
     used = store->slabs.used_bytes;
-    room = kv_budget_store_share() - kv_min_u64(used, kv_budget_store_share());
+    room = kv_budget_store_share() - kv_min_u64(held_bytes(store), kv_budget_store_share());
     loader->pack_at_bytes =
         used + kv_max_u64(kv_min_u64(room / 2, GROWTH_TIMES_MAX * used),
                           kv_max_u64(GROWTH_BYTES_MIN, used / GROWTH_SHARE_MIN));

@@ -266,12 +266,16 @@ static void what_history_lists_is_packed(void **state)
 }
 
 /* The keys are replaced just before the oldest revision. All later changes go to a counter. */
-static void keys_that_look_hot_are_loaded_loose_unless_memory_is_short(void **state)
+static void load_hot_keys(unsigned n_large, uint64_t short_limit)
 {
+    static const uint8_t large[KV_MIB];
+    const size_t large_bytes = n_large * sizeof large;
     size_t loose_bytes;
 
-    (void)state;
     open_both(1, 10);
+    for (unsigned i = 0; i < n_large; i++) {
+        ask_both(call_put_bytes(&arena, text_of("a/", i), large, sizeof large), true);
+    }
     for (unsigned i = 0; i < MANY; i++) {
         ask_both(call_put(&arena, text_of("k/", MANY + i / 2), "value"), true);
     }
@@ -280,16 +284,23 @@ static void keys_that_look_hot_are_loaded_loose_unless_memory_is_short(void **st
         ask_both(call_counter_add(&arena, "hot", 1), true);
     }
     machine_rig_reload(&packed);
-    loose_bytes = bytes_of(&packed);
+    loose_bytes = bytes_of(&packed) - large_bytes;
     while (kv_machine_pack(packed.machine, KV_DEFRAG_WORK)) {
     }
-    assert_in_range(bytes_of(&packed), 1, loose_bytes / 2);
+    assert_in_range(bytes_of(&packed) - large_bytes, 1, loose_bytes / 2);
 
-    kv_budget_set_limit(KV_MIB);
+    kv_budget_set_limit(short_limit);
     machine_rig_reload(&packed);
     kv_budget_set_limit(0);
-    assert_in_range(bytes_of(&packed), 1, loose_bytes / 2);
+    assert_in_range(bytes_of(&packed) - large_bytes, 1, loose_bytes / 2);
     close_both();
+}
+
+static void keys_that_look_hot_are_loaded_loose_unless_memory_is_short(void **state)
+{
+    (void)state;
+    load_hot_keys(0, KV_MIB);
+    load_hot_keys(3, 32 * KV_MIB); /* only the large values make the memory short */
 }
 
 static void a_long_look_keeps_few_copies(void **state)
