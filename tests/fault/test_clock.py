@@ -4,16 +4,10 @@ replays the choice of faults."""
 
 import time
 
-import pytest
-
-from ended import SANITIZE
 from faults import draw, fault_chance
 from kvcluster import kv, select_pause, wait_until
 from load import Load
 from wrong_clocks import WrongCluster
-
-pytestmark = pytest.mark.skipif(bool(SANITIZE),
-                                reason="a sanitizer wants to be loaded first, as the wrong clock does")
 
 
 def test_clocks_that_are_wrong(tmp_path):

@@ -7,7 +7,6 @@ import threading
 
 import pytest
 from certs import DAY, client_context
-from ended import SANITIZE
 from kvcluster import kv, wait_until
 from tls_clients import (
     KINDS,
@@ -25,10 +24,6 @@ from tls_clients import (
 )
 from wrong_clocks import WrongCluster
 
-pytestmark = pytest.mark.skipif(
-    bool(SANITIZE),
-    reason="a sanitizer wants to be loaded first, as the wrong clock does",
-)
 EXPIRED = "SSLV3_ALERT_CERTIFICATE_EXPIRED"
 
 

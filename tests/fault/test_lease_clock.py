@@ -6,15 +6,10 @@ import time
 
 import pytest
 
-from ended import SANITIZE
 from kvcluster import STREAM_ITEM, kv, wait_until
 from wrong_clocks import WrongCluster
 
-pytestmark = [
-    pytest.mark.cluster(kind=WrongCluster),
-    pytest.mark.skipif(bool(SANITIZE),
-                       reason="a sanitizer wants to be loaded first, as the wrong clock does"),
-]
+pytestmark = pytest.mark.cluster(kind=WrongCluster)
 # How much longer than it must a machine that has much to do may take.
 LATE_S = 8
 

@@ -80,7 +80,8 @@ def test_a_watch_of_a_release_gets_their_changes(kvctl, redis, node, tmp_path):
              "--rev", str(node.put(b"begin").revision))
     with Staying(node.endpoint(), tmp_path, *words, program=kvctl) as present:
         present.wait_lines(1)
-        run(redis, [command for command, _ in changes])
+        for command, _ in changes:  # in a pipeline all would share the deadline of a write
+            run(redis, [command])
         assert present.wait() == 0, present.errors()
     lines = present.lines()
     events = [json.loads(line) for line in lines[1:]]

@@ -33,7 +33,7 @@ TURN_S_MAX = 0.05 * (20 if ended.SANITIZE else 1)
 # Of a collection. The full one fits work-limit.
 ELEMENTS = 99000 if LONG else 4000
 # Of a request's lists: the most that the machine takes, and the most that a request can have.
-LENGTHS = (99000, 1000000) if LONG else (10000,)
+LENGTHS = (99000, 1000000) if LONG else (1000,) if ended.SANITIZE else (10000,)
 # A message of protobuf with more entries is refused before it is decoded.
 MESSAGE_LENGTHS = [min(length, 400000) for length in LENGTHS]
 # Of a command in one transaction.

@@ -2,6 +2,9 @@
 
 import re
 
+import pytest
+
+from ended import SANITIZE
 from kvcluster import ROOT, Cluster, kv
 from kvctl_process import run
 
@@ -19,6 +22,7 @@ def fill(cluster, first):
     raise AssertionError("the store is never full")
 
 
+@pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer has its own memory")
 def test_a_full_cluster_moves_to_larger_hosts(tmp_path):
     with Cluster(tmp_path, options=["--memory-limit=256MiB"]) as cluster:
         count = fill(cluster, 0)

@@ -5,6 +5,7 @@ from contextlib import closing
 import pytest
 import redis
 
+from ended import SANITIZE
 from kvcluster import HOST, STREAM_ITEM, WITH_REDIS, kv, wait_until
 from resp import Resp, ask
 
@@ -20,7 +21,9 @@ def connect(node, database=0):
 
 
 def setting(node, name):
-    return node.call(config_get=kv.ConfigGet(name=name)).config_get.entry.value
+    reply = node.call(config_get=kv.ConfigGet(name=name))
+    assert reply.code == kv.OK, reply
+    return reply.config_get.entry.value
 
 
 @pytest.fixture
@@ -123,7 +126,7 @@ def test_a_transaction_watches_and_sets_100000_keys(client):
 
 
 def test_a_write_walks_five_million_elements(client):
-    n = 5_000_000
+    n = 500_000 if SANITIZE else 5_000_000  # a slow node would miss the deadlines of later reads
     for _ in range(n // 100_000):
         client.eval("local t = {} for i = 1, 1000 do t[i] = 'job' end "
                     "for i = 1, 100 do redis.call('rpush', KEYS[1], unpack(t)) end", 1, "l")

@@ -4,6 +4,9 @@ with condition variables hangs under it now and then.)"""
 import struct
 import subprocess
 
+import pytest
+
+from ended import SANITIZE
 from kvcluster import ROOT, Cluster, Node
 
 NS_PER_S = 10**9
@@ -30,6 +33,8 @@ class WrongCluster(Cluster):
     node_class = WrongNode
 
     def __init__(self, directory, **options):
+        if SANITIZE:
+            pytest.skip("a sanitizer wants to be loaded first, as the wrong clock does")
         self.program = directory / "wrong_clock.so"
         subprocess.run(["cc", "-O2", "-std=c11", "-shared", "-fPIC", ROOT / "tests" / "fault" / "wrong_clock.c", "-o",
                         self.program, "-ldl", "-lpthread"], check=True)
