@@ -283,7 +283,7 @@ def test_fencing_of_a_paused_holder(endpoints):
         token = int(paused.ask("lock", "fence", 1000).split()[1])
         assert paused.ask("put", "fenced", "before") == "written"
         suspend(paused.process)
-        later = int(other.ask("lock", "fence", 1000).split()[1])
+        later = int(other.ask("lock", "fence", 60000).split()[1])
         assert later > token
         assert other.ask("put", "fenced", "other") == "written"
         paused.process.send_signal(signal.SIGCONT)

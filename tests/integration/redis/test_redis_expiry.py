@@ -6,6 +6,7 @@ from collections.abc import Iterator
 import pytest
 import redis
 
+from ended import SANITIZE
 from kvcluster import HOST, WITH_REDIS, Cluster, kv, wait_until
 
 pytestmark = pytest.mark.cluster(fresh=True, options=[WITH_REDIS])
@@ -68,7 +69,8 @@ def test_remaining_times_are_current(client: redis.Redis) -> None:
 def test_the_last_of_many_due_keys_is_absent(
     client: redis.Redis, command: str, answer: object
 ) -> None:
-    client.eval("for i = 1, 50000 do redis.call('psetex', i > 1 and i or 'z', 1, 7) end", 0)
+    n = 5000 if SANITIZE else 50000  # the script must end within the deadline of a write
+    client.eval(f"for i = 1, {n} do redis.call('psetex', i > 1 and i or 'z', 1, 7) end", 0)
     let_pass(0.002)
     assert client.execute_command(*command.split()) == answer
     assert client.dbsize() == (answer or 0)
