@@ -33,7 +33,7 @@ TURN_S_MAX = 0.05 * (20 if ended.SANITIZE else 1)
 # Of a collection. The full one fits work-limit.
 ELEMENTS = 99000 if LONG else 4000
 # Of a request's lists: the most that the machine takes, and the most that a request can have.
-LENGTHS = (99000, 1000000) if LONG else (1000,) if ended.SANITIZE else (10000,)
+LENGTHS = (99000, 1000000) if LONG else (10000,)
 # A message of protobuf with more entries is refused before it is decoded.
 MESSAGE_LENGTHS = [min(length, 400000) for length in LENGTHS]
 # Of a command in one transaction.
@@ -41,6 +41,8 @@ REPEATS = 1000 if LONG else 5
 # Of a request or a reply. The time of one copy of the full size depends on the host.
 MESSAGE_MIB = 16 if LONG else 4
 REQUEST_BYTES = (MESSAGE_MIB << 20) - 1000
+# BITOP reads this string once for each word of a list, which takes a sanitizer minutes.
+PAGED_BITS = 600_000 if ended.SANITIZE else 12_000_000
 RUNS_MAX = 5
 WORDS_MAX = 1 << 20
 OPTIONS = ("--net-threads=0", WITH_REDIS, "--max-data-bytes=1GiB")
@@ -126,7 +128,7 @@ class Rig:
 
     FILL = {
         "string": "set string BIG",
-        "zeros": "setbit zeros 12000000 0",
+        "zeros": f"setbit zeros {PAGED_BITS} 0",
         "pages": "bitop not pages zeros",
         "text": "set text " + "ab" * 1500,
         "hll": "pfadd hll <#>",
