@@ -114,7 +114,7 @@ struct kv_endpoint {
     bool is_member;  /* the cluster has named the address, so it leads to no other shard */
     bool is_foreign; /* another cluster has answered its last connection */
     bool stalled;    /* silent for too long with requests under way */
-    bool timed_out;  /* an attempt to connect has, since the last hello: the next gets more time */
+    bool timed_out;  /* an attempt to connect timed out, and no hello has succeeded since */
     bool connect_wanted;
     bool close_wanted;
     unsigned failures; /* in a row; 0 after a hello */

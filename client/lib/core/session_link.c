@@ -37,7 +37,7 @@ static bool is_opening(const struct kv_endpoint *endpoint)
     return endpoint->state == KV_LINK_CONNECTING || endpoint->state == KV_LINK_GREETING;
 }
 
-/* Tells whether an attempt to connect is in its added time. No request waits for it then. */
+/* Tells whether an attempt to connect is past the short limit. Other nodes are then used. */
 static bool is_late(struct kv_session *session, const struct kv_endpoint *endpoint)
 {
     const uint64_t usual_ns = endpoint->since_ns + KV_CLIENT_CONNECT_TIMEOUT_MS * KV_NS_PER_MS;

@@ -30,7 +30,7 @@ class Endpoint {
   error = ''; // why it failed last
   refusal = null; // the code of that failure, if another try does not cure it
   hasFailed = false;
-  timedOut = false; // an attempt to connect has, since the last hello
+  timedOut = false; // an attempt to connect timed out, and none has succeeded since
   failures = 0;
   retryMs = 0;
   shunnedMs = 0;
@@ -54,7 +54,7 @@ class Endpoint {
     return this.state === 'connecting' || this.state === 'greeting';
   }
 
-  /** Whether an attempt to connect is in its added time. No request waits for it then. */
+  /** Whether an attempt to connect is past the short limit. Other nodes are then used. */
   get isLate() {
     return this.isOpening && this.timedOut && this.session.isDue(this.sinceMs + LIMITS.connectMs);
   }

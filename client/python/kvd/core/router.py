@@ -184,7 +184,7 @@ class Router:
                 self.reconnect(self.want, "")
 
     def _is_late(self, link: Link) -> bool:
-        """Tells whether an attempt to connect is in its added time. No call waits for it then."""
+        """Tells whether an attempt to connect is past the short limit. Others are then used."""
         usual_end = link.since + limits.CONNECT_TIMEOUT_MS
         return link.is_connecting and link.timed_out and self.session.is_due(usual_end)
 
