@@ -33,8 +33,9 @@ function(kv_add_seeds name)
     add_test(NAME sim/${name} COMMAND kvsim ${ARGN})
     kv_describe_test(sim/${name} sim 1200 kvsim.c kvsim)
 endfunction()
-kv_add_seeds(seeds --seeds 200)
-set_tests_properties(sim/seeds PROPERTIES COST 100) # it is long, so it starts first
+kv_add_seeds(seeds --seeds 50)
+kv_add_seeds(more-seeds --from 51 --seeds 150)
+set_tests_properties(sim/seeds sim/more-seeds PROPERTIES COST 100) # they are long, so they start first
 # Members that come and go.
 kv_add_seeds(members --profile members --seeds 30)
 # Users whose rights change.
@@ -49,7 +50,7 @@ kv_add_seeds(drift --profile drift --seeds 2000)
 set_tests_properties(sim/drift PROPERTIES PASS_REGULAR_EXPRESSION "seed [0-9]+: stale: ")
 # Several clusters, whose slots move.
 kv_add_seeds(shards --profile shards --seeds 100)
-set_property(TEST sim/members sim/users sim/etcd sim/leases sim/drift APPEND PROPERTY LABELS slow)
+set_property(TEST sim/more-seeds sim/members sim/users sim/etcd sim/leases sim/drift APPEND PROPERTY LABELS slow)
 
 # KV_LONG (tests/run --long) adds many more, and demands that every listed rare path was taken.
 function(kv_add_many_seeds name)
