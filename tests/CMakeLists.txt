@@ -207,6 +207,9 @@ foreach(file ${pytest_files})
     elseif(file MATCHES "/test_redis_sizes")
         # Three nodes must apply its largest commands within the 5 s that a Redis write may take.
         kv_add_pytest(integration ${file} 300 ${alone})
+    elseif(file MATCHES "/test_soak")
+        # Its loads fill two cores, and a follower must still answer a read within 5 s.
+        kv_add_pytest(fault ${file} 600 ${alone})
     elseif(file MATCHES "/integration/")
         kv_add_pytest(integration ${file} 300)
     elseif(file MATCHES "/fuzz/")
