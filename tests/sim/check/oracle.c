@@ -410,6 +410,8 @@ static void run_request(struct oracle *oracle, struct kv_slice bytes)
     }
     if (request->command_case == KV__REQUEST__COMMAND_MOVE_WRITE) {
         truth_note_piece(oracle->truth, oracle->machine, oldest);
+    } else if (oracle->truth && request->command_case == KV__REQUEST__COMMAND_COMPACT) {
+        truth_note_compact(oracle->truth, oracle->machine);
     }
     look(oracle);
     judge_cut(oracle, request, oldest);

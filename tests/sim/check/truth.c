@@ -653,6 +653,14 @@ void truth_note_piece(struct truth *truth, const struct kv_machine *machine, int
     }
 }
 
+void truth_note_compact(struct truth *truth, const struct kv_machine *machine)
+{
+    while (truth->revision < kv_machine_revision(machine)) {
+        truth->revision++;
+        truth_note_timely(truth);
+    }
+}
+
 void truth_note_oldest(struct truth *truth, const struct kv_machine *machine)
 {
     truth->oldest = kv_machine_oldest_revision(machine);

@@ -109,6 +109,8 @@ void truth_look(struct truth *truth, struct kv_machine *machine, bool by_time);
 /* Before the look at a piece of a move, which may skip revisions. former_oldest: the oldest
  * revision before it. */
 void truth_note_piece(struct truth *truth, const struct kv_machine *machine, int64_t former_oldest);
+/* Before the look at a compaction: Compact.raises skips revisions, and changes no key. */
+void truth_note_compact(struct truth *truth, const struct kv_machine *machine);
 /* Notes that no answer tells of the present revision: time has made it, or a read that waits. */
 void truth_note_timely(struct truth *truth);
 /* Notes the oldest readable revision; truth_look() does so, too. */

@@ -399,7 +399,7 @@ static void draft_read(struct draft *draft)
 
 /* ---------------------------------------------------------------- rare ones */
 
-/* Half of them leave little. */
+/* Half of them leave little. Some raise the revision, as an import from etcd does. */
 static void draft_compact(struct draft *draft)
 {
     kv__compact__init(&draft->body.compact);
@@ -407,6 +407,10 @@ static void draft_compact(struct draft *draft)
                                        ? draft->sim->known_revision - (int64_t) throw(draft, 20)
                                        : some_revision(draft);
     draft->body.compact.revision += draft->body.compact.revision == 0 && !chance(draft, 5);
+    if (sim_random(draft->sim, SIM_RANDOM_IMPORTS, 4) == 0) {
+        draft->body.compact.raises = true;
+        draft->body.compact.revision += (int64_t)sim_random(draft->sim, SIM_RANDOM_IMPORTS, 200);
+    }
     draft->request.command_case = KV__REQUEST__COMMAND_COMPACT;
     draft->request.compact = &draft->body.compact;
 }

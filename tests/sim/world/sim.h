@@ -96,7 +96,8 @@ enum sim_stream {
     SIM_RANDOM_ETCD,                                  /* what clients of etcd's API do */
     SIM_RANDOM_DYNAMODB,                              /* what clients of DynamoDB's API do */
     SIM_RANDOM_LEASES,                                /* of leaders */
-    SIM_RANDOM_SHARDS, /* moves, and what becomes of their requests */
+    SIM_RANDOM_SHARDS,  /* moves, and what becomes of their requests */
+    SIM_RANDOM_IMPORTS, /* raised revisions, and restored strings */
     SIM_RANDOM_STREAMS
 };
 
