@@ -529,7 +529,7 @@ static void fill_small(struct small *small, unsigned n)
     small->list_push.elements = small->set_add.members = small->bytes;
     small->zset_add.members = small->member_pointers;
     for (unsigned i = 0; i < n; i++) {
-        snprintf((char *)small->names[i], sizeof small->names[i], "member:%06u", i);
+        snprintf((char *)small->names[i], sizeof small->names[i], "member:%06u", i % 1000000);
         small->bytes[i] = (ProtobufCBinaryData){ELEMENT_BYTES, small->names[i]};
         kv__hash_field__init(&small->fields[i]);
         small->fields[i].name = small->fields[i].value = small->bytes[i];
