@@ -29,6 +29,8 @@ from kvcluster import (HOST, LONG, PATIENCE_S, REQUEST, ROOT, WITH_REDIS, Client
 from resp import Resp, encode
 from work import kvd_cases
 
+pytestmark = pytest.mark.skipif(ended.SANITIZE == "thread", reason="its node has no network thread")
+
 TURN_S_MAX = 0.05 * (20 if ended.SANITIZE else 1)
 # Of a collection. The full one fits work-limit.
 ELEMENTS = 99000 if LONG else 4000

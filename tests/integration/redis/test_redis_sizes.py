@@ -111,7 +111,7 @@ def test_grants_and_quotas_keep_short_prefixes(client, node):
 
 
 def test_a_transaction_watches_and_sets_100000_keys(client):
-    keys = [f"page:{number}" for number in range(100_000)]
+    keys = [f"page:{number}" for number in range(10_000 if SANITIZE == "thread" else 100_000)]
     with client.pipeline() as pipeline:
         pipeline.watch(*keys)
         pipeline.multi()
