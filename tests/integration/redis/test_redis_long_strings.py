@@ -126,7 +126,7 @@ def test_exports_and_backups_leave_out_the_holes(cluster, client, r, tmp_path):
         return run(KVCTL, "-e", cluster.endpoints(), *words)[0]
 
     def content():
-        return ask(client, [[name, key] for key in ("a", "b") for name in ("STRLEN", "DIGEST")])
+        return [client.call(name, key) for key in ("a", "b") for name in ("STRLEN", "DIGEST")]
 
     ask(client, [["SETBIT", "a", r.randrange(8 * LONGEST), 1] for _ in range(5000)])
     ask(client, [["SETBIT", "a", 8 * LONGEST - 1, 0], ["EXPIRE", "a", 900], ["SET", "c", "v"],

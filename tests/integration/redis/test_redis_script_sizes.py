@@ -3,6 +3,7 @@
 import pytest
 import redis
 
+from ended import SANITIZE
 from kvcluster import HOST, WITH_REDIS, Cluster
 
 
@@ -54,6 +55,7 @@ def test_a_script_looks_often_at_a_queue_of_large_jobs(client):
     assert client.eval(text + " return #redis.call('zrange', 'z', 0, -1)", 0, f"{1:70000}") == 200
 
 
+@pytest.mark.skipif(SANITIZE == "thread", reason="with tsan a loop outlasts its session")
 def test_loops_of_large_calls_end_under_the_same_leader(tmp_path):
     with Cluster(tmp_path, options=[WITH_REDIS]) as cluster:
         leader = cluster.leader()

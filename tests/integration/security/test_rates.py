@@ -169,7 +169,7 @@ def test_watches_and_subscriptions_count_together(node, new_user):
 
 def test_a_user_leaves_room_for_the_requests_of_others(node, new_user):
     """Pops that wait keep their bytes. 112 MiB of the node's 256 are a user's share."""
-    client = new_user("hog")
+    client, modest = new_user("hog"), new_user("modest")
     lease = done(client.call(lease_grant=kv.LeaseGrant(ttl_ms=60_000))).lease_grant.lease_id
     session = done(client.call(session_open=kv.SessionOpen())).session_open.session_id
     pop = kv.ListPop(keys=[b"hog/%04000d" % i for i in range(60)], block_ms=60_000)
@@ -182,7 +182,8 @@ def test_a_user_leaves_room_for_the_requests_of_others(node, new_user):
 
     again = log_in(node, "hog")
     assert again.put(b"hog/a", b"x" * 800_000).code == kv.BUSY
-    done(new_user("modest").put(b"modest/a", b"x" * 800_000))
+    # It is applied after the pops, which takes a sanitizer longer than the default deadline.
+    done(modest.put(b"modest/a", b"x" * 800_000, deadline_ms=pop.block_ms))
     done(again.call(lease_keep_alive=kv.LeaseKeepAlive(lease_ids=[lease])))
     client.close()
     wait_until(lambda: again.put(b"hog/a", b"x" * 800_000).code == kv.OK, "the share is free")
