@@ -64,8 +64,11 @@ def test_a_cluster_with_tls_and_users(project: Path, tmp_path: Path) -> None:
 
 def hold_with_kvctl(endpoints: str, is_over: Event) -> None:
     kvctl = f"{KVCTL} --endpoints {endpoints} --timeout 60s"
-    work = (f"{kvctl} put inside kvctl --if-absent"
-            f' && {kvctl} rpush holders "kvctl $KV_FENCING_TOKEN" && {kvctl} del inside')
+    # A write of kvctl ends with 5 if the leader dies before the reply. Only del is safe to repeat.
+    work = f"""
+        {kvctl} put inside kvctl --if-absent || [ $? = 5 ] || exit
+        {kvctl} rpush holders "kvctl $KV_FENCING_TOKEN" || [ $? = 5 ] || exit
+        until {kvctl} del inside; do [ $? = 5 ] || exit 1; done"""
     while not is_over.is_set():
         run([*kvctl.split(), "lock", "shared", "--ttl", "60s", "--", "sh", "-c", work], ROOT)
 
