@@ -163,7 +163,8 @@ def test_upgrade_removal_and_purge_keep_the_data(root, packages, tmp_path):
 
         dpkg --install {second}
         test $(dpkg-query -W -f '${{Version}}' kvd) = {VERSION}-2
-        if grep -Ew 'stop|start|restart|try-restart|enable' /tmp/systemctl.log; then false; fi
+        test "$(grep -Ew 'stop|start|restart|enable' /tmp/systemctl.log)" \\
+            = 'try-restart kvd-shard-controller.service'
         test -L $enabled
         kvctl put during upgrade
         kill $service; wait $service
