@@ -117,6 +117,8 @@ void cluster_use_connection(struct cluster *cluster, struct cluster_request *req
 /* The next request gets `listens`, `may_skip_log` and `tracking` of this op. A push becomes an item
  * whose message is "begun", "NAME=PAYLOAD", "invalid NAME" or "invalid". */
 void cluster_prepare_op(struct cluster *cluster, const struct kv_op *like);
+/* No turn of the node follows the next request: a write shares its entry with the one after it. */
+void cluster_skip_turn(struct cluster *cluster);
 /* Its client takes what comes from now on. */
 void cluster_make_room(struct cluster_request *request);
 void cluster_request_free(struct cluster_request *request);

@@ -65,6 +65,7 @@ struct cluster {
     char addresses[CLUSTER_NODES_MAX][32];
     struct kv_listener *listener; /* of the next requests; NULL: each has its own */
     struct kv_op like;            /* what the next request gets of push.h */
+    bool skips_turn;              /* after the next request */
 };
 
 /* --- cluster_env.c: the queue of events, and the env of a node --- */

@@ -228,7 +228,10 @@ submit(struct cluster *cluster, unsigned id, struct kv_slice bytes, bool is_prog
     if (request->op.cls == KV_COMMAND_SUBSCRIBE && !request->done) {
         keep_little(request);
     }
-    kv_node_turn(node->node);
+    if (!cluster->skips_turn) {
+        kv_node_turn(node->node);
+    }
+    cluster->skips_turn = false;
     return request;
 }
 
@@ -272,6 +275,11 @@ struct cluster_request *cluster_get(struct cluster *cluster, unsigned id, const 
 void cluster_prepare_op(struct cluster *cluster, const struct kv_op *like)
 {
     cluster->like = *like;
+}
+
+void cluster_skip_turn(struct cluster *cluster)
+{
+    cluster->skips_turn = true;
 }
 
 void cluster_use_connection(struct cluster *cluster, struct cluster_request *request)

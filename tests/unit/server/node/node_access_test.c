@@ -78,15 +78,19 @@ static void nothing_of_the_revoking_entry_is_sent(void **state)
                                          send_text(cluster, a_follower(cluster), WATCH),
                                          send_text(cluster, a_follower(cluster), SUBSCRIBE)};
     struct cluster_request *revoke, *change;
+    uint64_t applied;
 
     cluster_run_ms(cluster, 100);
     EXPECT(cluster, leader, OK, AS_ADMIN "role_set { name: 'unrelated' }");
     EXPECT(cluster, leader, OK, CHANGE);
     cluster_run_ms(cluster, 100);
+    applied = cluster_status(cluster, leader).applied_index;
+    cluster_skip_turn(cluster);
     revoke = send_text(cluster, leader, TAKE);
     change = send_text(cluster, leader, CHANGE);
     assert_int_equal(code_of(cluster, revoke), KV__CODE__OK);
     assert_int_equal(code_of(cluster, change), KV__CODE__OK);
+    assert_int_equal(cluster_status(cluster, leader).applied_index, applied + 1);
     for (size_t i = 0; i < sizeof streams / sizeof streams[0]; i++) {
         assert_non_null(strstr(await_end(cluster, streams[i])->message, "user ci may not"));
         assert_int_equal(count_told(streams[i]), 1);
