@@ -13,9 +13,13 @@
 #include <time.h>
 
 enum {
-    STRANGERS_MAX = 8, /* the other places are for members */
+    /* A new or long absent node may know none of the other members, and any of them may lead. */
+    STRANGERS_MAX = KV_MEMBERS_MAX - 1,
     BARRIER_BYTES = 8,
 };
+
+/* The newest and the committed configuration differ by one member. */
+_Static_assert(KV_MEMBERS_MAX + 1 + STRANGERS_MAX <= KV_PEERS_MAX, "members must find a place");
 
 /* ---------------------------------------------------------------- places of peers */
 

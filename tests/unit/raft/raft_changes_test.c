@@ -183,7 +183,8 @@ static void guard_22_hears_newer_members_alone(void **state)
     assert_null(kv_replica_peer(rig.replica, 4));
 }
 
-static void strangers_have_few_places(void **state)
+/* With fewer places, the other members of a large cluster could keep its leader out. */
+static void strangers_have_places_for_a_whole_cluster(void **state)
 {
     unsigned n = 0;
 
@@ -191,7 +192,7 @@ static void strangers_have_few_places(void **state)
     for (uint64_t id = 4; id < 200; id++) {
         n += judge(id, "stranger:4701") == KV_NET_ACCEPT;
     }
-    assert_int_equal(n, 8);
+    assert_int_equal(n, KV_MEMBERS_MAX - 1);
 }
 
 static void a_change_that_is_taken_back_leaves_its_peers(void **state)
@@ -222,7 +223,7 @@ int main(void)
         CASE(guard_8_begins_a_term_of_its_own),
         CASE(guards_15_and_16_let_a_standby_vote),
         CASE(guard_22_hears_newer_members_alone),
-        CASE(strangers_have_few_places),
+        CASE(strangers_have_places_for_a_whole_cluster),
         CASE(a_change_that_is_taken_back_leaves_its_peers),
     };
 
