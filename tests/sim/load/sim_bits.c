@@ -1,7 +1,8 @@
-/* Commands on bitmaps, HyperLogLogs and places. Fields that are drawn one by one seldom make a
- * valid command that finds something, so most of them are drawn again here. */
+/* Commands on bitmaps, HyperLogLogs and places, and restores of strings. Fields that are drawn one
+ * by one seldom make a valid command that finds something, so most of them are drawn again here. */
 #include "server/machine/types/string.h"
 #include "tests/sim/world/sim.h"
+#include "tests/support/c/allocate.h"
 
 static uint64_t pick(struct sim *sim, uint64_t below)
 {
@@ -44,9 +45,28 @@ static void settle_search(struct sim *sim, Kv__GeoSearch *search)
     }
 }
 
-void sim_bits_settle(struct sim *sim, Kv__Request *request)
+/* Half of the restores get a string with a tail of up to three pages. */
+static void settle_restore(struct sim *sim, struct kv_arena *arena, Kv__Restore *restore)
+{
+    const size_t size = sim_random(sim, SIM_RANDOM_IMPORTS, 3 * KV_PAGE_BYTES);
+
+    if (sim_random(sim, SIM_RANDOM_IMPORTS, 2) == 0) {
+        return;
+    }
+    restore->content = kv_test_alloc(arena, sizeof *restore->content);
+    kv__content__init(restore->content);
+    restore->content->type = KV__TYPE__TYPE_STRING;
+    restore->content->value = restore->key;
+    restore->tail = (ProtobufCBinaryData){size, memset(kv_test_alloc(arena, size), 't', size)};
+    restore->continues = false;
+}
+
+void sim_bits_settle(struct sim *sim, struct kv_arena *arena, Kv__Request *request)
 {
     switch (request->command_case) {
+    case KV__REQUEST__COMMAND_RESTORE:
+        settle_restore(sim, arena, request->restore);
+        break;
     case KV__REQUEST__COMMAND_BITS:
     case KV__REQUEST__COMMAND_BITS_GET: {
         const bool writes = request->command_case == KV__REQUEST__COMMAND_BITS;

@@ -6,7 +6,6 @@
 
 #include "client/lib/core/session_internal.h"
 #include "common/assert.h"
-#include "server/machine/types/string.h"
 #include "tests/support/c/allocate.h"
 
 #include <inttypes.h>
@@ -554,22 +553,6 @@ static void settle_add(struct typing *typing, Kv__CounterAdd *add)
     }
 }
 
-/* A content that is drawn field by field is seldom valid. Half of the restores get a string with a
- * tail of up to three pages. */
-static void settle_restore(struct typing *typing, Kv__Restore *restore)
-{
-    const size_t size = sim_random(typing->sim, SIM_RANDOM_IMPORTS, 3 * KV_PAGE_BYTES);
-
-    if (sim_random(typing->sim, SIM_RANDOM_IMPORTS, 2) == 0) {
-        return;
-    }
-    restore->content = make(typing, &kv__content__descriptor);
-    restore->content->type = KV__TYPE__TYPE_STRING;
-    restore->content->value = restore->key;
-    restore->tail = text(typing, size + NAME_BYTES, "%0*zu", (int)size, size);
-    restore->continues = false;
-}
-
 /* Options that exclude each other: mostly one of them. */
 static void settle(struct typing *typing, ProtobufCMessage *message)
 {
@@ -577,8 +560,6 @@ static void settle(struct typing *typing, ProtobufCMessage *message)
         settle_range(typing, (Kv__KeyRange *)message);
     } else if (message->descriptor == &kv__compare__descriptor) {
         settle_compare(typing, (Kv__Compare *)message);
-    } else if (message->descriptor == &kv__restore__descriptor) {
-        settle_restore(typing, (Kv__Restore *)message);
     } else if (message->descriptor == &kv__range__descriptor && !chance(typing, 5)) {
         Kv__Range *range = (Kv__Range *)message;
 
@@ -629,7 +610,7 @@ static void command(struct typing *typing, Kv__Request *request, unsigned number
     typing->reads_others = number == KV__REQUEST__COMMAND_KEY_HISTORY;
     request->command_case = (Kv__Request__CommandCase)number;
     *(void **)((uint8_t *)request + field->offset) = filled(typing, field);
-    sim_bits_settle(typing->sim, request);
+    sim_bits_settle(typing->sim, typing->arena, request);
     if (typing->type == 'e' && !chance(typing, 5)) {
         sim_streams_settle(typing->sim, typing->arena, request);
     }

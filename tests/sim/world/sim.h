@@ -651,8 +651,9 @@ void sim_types_draft(struct sim *sim, struct kv_arena *arena, bool is_write, Kv_
 /* The same for one command that writes, by its field of Request, on keys of a type. */
 void sim_types_draft_write(
     struct sim *sim, struct kv_arena *arena, unsigned number, char type, Kv__Request *request);
-/* Draws most fields of a command on bitmaps, HyperLogLogs or places again (sim_bits.c). */
-void sim_bits_settle(struct sim *sim, Kv__Request *request);
+/* Draws most fields of a command on bitmaps, HyperLogLogs or places again, and the string of a
+ * restore (sim_bits.c). */
+void sim_bits_settle(struct sim *sim, struct kv_arena *arena, Kv__Request *request);
 
 /* sim_scripts.c */
 /* Gives a command of scripts its texts and names, in the arena. Leaves other commands alone. */
