@@ -10,7 +10,7 @@ import subprocess
 import pytest
 
 from checksums import crc32c
-from kvcluster import KVD, Cluster, kv
+from kvcluster import KVD, PATIENCE_S, Cluster, kv
 
 
 def inspect(kind, path, **options):
@@ -139,7 +139,7 @@ def test_a_running_node_under_load(tmp_path):
         client = cluster.leader().client()
         looks = []
         for number in range(300):
-            client.send_request(put=kv.Put(key=b"key", value=os.urandom(200_000)))
+            client.send_request(put=kv.Put(key=b"key", value=os.urandom(200_000)), deadline_ms=1000 * PATIENCE_S)
             if number % 30 == 0:
                 looks.append(subprocess.Popen([KVD, "inspect", "wal", cluster.nodes[1].directory],
                                               stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True))
