@@ -267,12 +267,14 @@ void kv_relief_backlog_grew(struct kv_conn *conn)
     }
 }
 
-/* Requests end by themselves, so they close nobody. */
+/* Requests end by themselves, so they close nobody. Replies are admitted until the share is full,
+ * by several threads at once. An eighth of them is left out, because the last one can exceed it. */
 static int64_t excess_bytes(void)
 {
-    const uint64_t requests = kv_budget_charged(KV_BUDGET_REQUESTS);
+    const uint64_t spared =
+        kv_budget_charged(KV_BUDGET_REQUESTS) / 2 + kv_budget_charged(KV_BUDGET_REPLIES) / 8;
 
-    return (int64_t)(kv_budget_client_bytes() - requests / 2) - (int64_t)kv_budget_client_share();
+    return (int64_t)(kv_budget_client_bytes() - spared) - (int64_t)kv_budget_client_share();
 }
 
 void kv_relief_turn(struct kv_net_thread *thread)

@@ -1,5 +1,6 @@
 /* The listener on loopback, with a stand-in for the node: what clients, strangers and broken
  * clients get. */
+#include "common/budget.h"
 #include "tests/support/c/net/net_rig.h"
 
 static void test_hello_tells_limits_and_leader(void **state)
@@ -460,6 +461,42 @@ static void test_client_that_never_reads(void **state)
     stop(node);
 }
 
+/* Returns how many connections are closed while other replies fill so much of the clients' share,
+ * and one client has not read its own yet. */
+static uint64_t closed_beside_replies(unsigned percent)
+{
+    const int64_t bytes = (int64_t)(kv_budget_client_share() / 100 * percent);
+    struct kv_node *node = start_with((struct kv_server_options){.n_threads = 1});
+    int late = dial_and_greet(node);
+    int other = dial_and_greet(node);
+    uint64_t deadline_ns = now_ns() + (uint64_t)WAIT_MS * 1000000;
+    uint64_t closed;
+
+    for (uint64_t id = 0; id < 24; id++) {
+        send_get(late, id, "big");
+    }
+    while (stats_of(node).answer_bytes < 12 * KV_MIB) {
+        echo(other, 1);
+        assert_true(now_ns() < deadline_ns);
+    }
+    kv_budget_charge(KV_BUDGET_REPLIES, bytes);
+    echo(other, 2);
+    echo(other, 3);
+    closed = stats_of(node).too_slow;
+    kv_budget_charge(KV_BUDGET_REPLIES, -bytes);
+    close(late);
+    close(other);
+    stop(node);
+    return closed;
+}
+
+static void test_replies_just_above_the_share_close_nobody(void **state)
+{
+    (void)state;
+    assert_int_equal(closed_beside_replies(105), 0);
+    assert_int_equal(closed_beside_replies(120), 1);
+}
+
 static void test_thousand_idle_connections(void **state)
 {
     enum { N = 1000 };
@@ -689,6 +726,7 @@ int main(void)
         cmocka_unit_test(test_unread_answers_stop_the_reading),
         cmocka_unit_test(test_large_requests_pause_and_keep_their_order),
         cmocka_unit_test(test_client_that_never_reads),
+        cmocka_unit_test(test_replies_just_above_the_share_close_nobody),
         cmocka_unit_test(test_a_turn_reads_a_bounded_amount),
         cmocka_unit_test(test_thousand_idle_connections),
         cmocka_unit_test(test_one_connection_too_many),
