@@ -267,8 +267,9 @@ void kv_relief_backlog_grew(struct kv_conn *conn)
     }
 }
 
-/* Requests end by themselves, so they close nobody. Replies are admitted until the share is full,
- * by several threads at once. An eighth of them is left out, because the last one can exceed it. */
+/* Returns how many bytes closed connections must free. Half of the requests' bytes do not count,
+ * because requests end by themselves. An eighth of the replies' bytes does not count either.
+ * Several threads admit replies at the same time, so admitted replies can exceed the share. */
 static int64_t excess_bytes(void)
 {
     const uint64_t spared =
