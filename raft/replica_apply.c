@@ -199,7 +199,8 @@ static void trim_cache(struct kv_replica *r)
 bool kv_replica_apply_some(struct kv_replica *r)
 {
     const struct kv_clock *clock = &r->env.clock;
-    uint64_t end = clock->ops->now_ns(clock->clock) + APPLY_TURN_NS;
+    const uint64_t began_ns = clock->ops->now_ns(clock->clock);
+    uint64_t spent_ns = 0;
     enum outcome outcome = APPLIED_ENTRY;
 
     while (outcome == APPLIED_ENTRY && !r->dead) {
@@ -207,10 +208,14 @@ bool kv_replica_apply_some(struct kv_replica *r)
         const bool is_long = r->has_applied_part;
 
         outcome = apply_next(r);
-        if (outcome == APPLIED_ENTRY && (is_long || clock->ops->now_ns(clock->clock) > end)) {
+        if (outcome != APPLIED_NOTHING) {
+            spent_ns = clock->ops->now_ns(clock->clock) - began_ns;
+        }
+        if (is_long || spent_ns > APPLY_TURN_NS) {
             break;
         }
     }
+    kv_snapshots_note_work(&r->snapshots, spent_ns);
     trim_cache(r);
     return outcome != APPLIED_NOTHING;
 }

@@ -71,6 +71,7 @@ struct kv_snapshot_take {
     atomic_bool is_cancelled; /* the next job gives up */
     void *state;              /* of state->snapshot_open */
     uint64_t log_bytes;
+    uint64_t replay_ns;
     size_t job_bytes; /* a job ends with the block that reaches so many */
     struct kv_pace pace;
     uint64_t rests_until_ms;
@@ -188,6 +189,7 @@ struct kv_snapshots {
     struct kv_snapshot_id unwanted[KV_SNAPSHOTS_MAX]; /* files to be removed */
     size_t n_unwanted;
     uint64_t log_bytes;     /* applied since the newest */
+    uint64_t replay_ns;     /* that a start would need to apply these entries, estimated */
     uint64_t applied_bytes; /* since the start */
     uint64_t busy_until_ms; /* more entries are likely before this time */
     uint64_t retry_ms;      /* no own one is begun before */
@@ -255,6 +257,8 @@ uint64_t kv_snapshots_deadline_ms(const struct kv_snapshots *snapshots);
 /* take.c: own ones. Begins one when it is due, or when is_due says so. Continues what has rested,
  * also for peers. */
 void kv_snapshots_turn(struct kv_snapshots *snapshots, bool is_due);
+/* Counts the time that one turn has spent on applying entries. */
+void kv_snapshots_note_work(struct kv_snapshots *snapshots, uint64_t spent_ns);
 /* Ends one that is being written; the next begins no sooner than after a pause. */
 void kv_snapshots_cancel_take(struct kv_snapshots *snapshots);
 

@@ -9,6 +9,8 @@
 struct kv_state_ops {
     /* Roughly what a snapshot of it takes. */
     uint64_t (*bytes)(void *arg);
+    /* Roughly the CPU time that a start needs to load such a snapshot. */
+    uint64_t (*load_ns)(void *arg);
     /* Freezes a view of what is applied; NULL: not now. */
     void *(*snapshot_open)(void *arg);
     /* On the snapshot worker: appends the view's next bytes, about max_bytes, in pieces that may be

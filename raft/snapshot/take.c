@@ -1,18 +1,49 @@
 /* Own snapshots: when one is taken, and how it is written. */
-#include "common/budget.h"
 #include "common/log.h"
+#include "common/math/min_max.h"
 #include "common/reached.h"
 #include "raft/snapshot/snapshots.h"
 
 #include <inttypes.h>
 
-/* An idle node has the time to shorten its next start. */
-static uint64_t log_bytes_due(const struct kv_snapshots *s)
-{
-    uint64_t least = s->options.log_bytes ? s->options.log_bytes : KV_SNAPSHOT_LOG_BYTES;
-    uint64_t part = s->options.state->bytes(s->options.state_arg) / (kv_budget_is_idle() ? 16 : 2);
+enum {
+    /* Of replay, for KV_SNAPSHOT_LOG_BYTES. With what is applied while the snapshot is written, a
+     * start stays below 2 s. */
+    REPLAY_MS = 1200,
+    /* Bytes alone bound a log that costs less. Earlier snapshots would multiply its writes. */
+    CHEAP_NS_PER_BYTE = 8,
+    /* A turn begins with cold caches. A replay does the work of this time in a quarter of it. */
+    COLD_NS = 20000,
+};
 
-    return part > least ? part : least;
+static uint64_t least_log_bytes(const struct kv_snapshots *s)
+{
+    return s->options.log_bytes ? s->options.log_bytes : KV_SNAPSHOT_LOG_BYTES;
+}
+
+static bool is_due_by_bytes(const struct kv_snapshots *s)
+{
+    return s->log_bytes >= least_log_bytes(s) &&
+           s->log_bytes >= s->options.state->bytes(s->options.state_arg) / 2;
+}
+
+/* Is this work worth a snapshot? An operator who allows more log allows a longer replay. */
+static bool is_long_replay(const struct kv_snapshots *s, uint64_t replay_ns)
+{
+    const uint64_t least_ms = least_log_bytes(s) * REPLAY_MS / KV_SNAPSHOT_LOG_BYTES;
+
+    return replay_ns / 1000000 >= kv_max_u64(least_ms, REPLAY_MS) &&
+           replay_ns >= s->options.state->load_ns(s->options.state_arg);
+}
+
+static bool is_due_by_work(const struct kv_snapshots *s)
+{
+    return s->replay_ns / CHEAP_NS_PER_BYTE > s->log_bytes && is_long_replay(s, s->replay_ns);
+}
+
+void kv_snapshots_note_work(struct kv_snapshots *s, uint64_t spent_ns)
+{
+    s->replay_ns += spent_ns - kv_min_u64(spent_ns, COLD_NS) * 3 / 4;
 }
 
 /* Writes a slice; the writer is closed when it returns anything but 1. */
@@ -58,13 +89,15 @@ static void run_take(struct kv_job *job)
     }
 }
 
-/* The view keeps in memory what is replaced meanwhile, so the rests end long before its limit. */
+/* The view keeps in memory what is replaced meanwhile, so the rests end long before its limit.
+ * They also end after a quarter of the work that makes a snapshot due. */
 static bool gives_way(const struct kv_snapshots *s)
 {
     const struct kv_snapshot_take *take = &s->take;
 
     return kv_snapshots_give_way(s) && take->n_given_up == 0 && !take->is_cancelled &&
            s->log_bytes < take->log_bytes + KV_SNAPSHOT_REST_LOG_BYTES &&
+           !is_long_replay(s, 4 * (s->replay_ns - kv_min_u64(take->replay_ns, s->replay_ns))) &&
            s->options.ops->now_ms(s->options.arg) < take->rests_until_ms;
 }
 
@@ -106,7 +139,8 @@ static void take_succeeded(struct kv_snapshots *s)
            take->result.term,
            take->result.size_bytes);
     s->n_taken++;
-    s->log_bytes -= take->log_bytes < s->log_bytes ? take->log_bytes : s->log_bytes;
+    s->log_bytes -= kv_min_u64(take->log_bytes, s->log_bytes);
+    s->replay_ns -= kv_min_u64(take->replay_ns, s->replay_ns);
     s->options.ops->taken(s->options.arg,
                           &take->result,
                           kv_slice_of(take->configuration.data, take->configuration.size));
@@ -188,6 +222,7 @@ static void start_take(struct kv_snapshots *s)
     take->meta = meta;
     take->meta.configuration = kv_slice_of(take->configuration.data, take->configuration.size);
     take->log_bytes = s->log_bytes;
+    take->replay_ns = s->replay_ns;
     take->under_way = true;
     take->job.run = run_take;
     take->job.done = take_done;
@@ -206,7 +241,7 @@ void kv_snapshots_turn(struct kv_snapshots *s, bool is_due)
         s->options.ops->now_ms(s->options.arg) < s->retry_ms) {
         return;
     }
-    if (is_due || s->take.is_wanted || s->is_take_due || s->log_bytes >= log_bytes_due(s)) {
+    if (is_due || s->take.is_wanted || s->is_take_due || is_due_by_bytes(s) || is_due_by_work(s)) {
         start_take(s);
     }
 }

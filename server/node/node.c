@@ -198,6 +198,7 @@ static int open_replica(struct kv_node *node, struct kv_error *ret_error)
         .state =
             {
                 .bytes = kv_node_state_bytes,
+                .load_ns = kv_node_state_load_ns,
                 .snapshot_open = kv_node_snapshot_begin,
                 .snapshot_read = kv_node_snapshot_read,
                 .snapshot_close = kv_node_snapshot_close,

@@ -648,6 +648,7 @@ void kv_node_drop_remote(struct kv_node *node, struct kv_op *op);
 /* node_snapshot.c: the replica's ops on the state */
 struct kv_retired_machine;
 uint64_t kv_node_state_bytes(void *arg);
+uint64_t kv_node_state_load_ns(void *arg);
 /* On the leader. While a disk is short, history goes when it is a large part of the state: deletes
  * are to make room, and the next snapshot would have what they deleted. */
 void kv_node_room_turn(struct kv_node *node);

@@ -42,6 +42,18 @@ uint64_t kv_node_state_bytes(void *arg)
     return stats.data_bytes + stats.history_bytes + stats.oldest_bytes + stats.topic_bytes;
 }
 
+/* The constants are at the low end of what the host of docs/benchmarks.md needs. */
+uint64_t kv_node_state_load_ns(void *arg)
+{
+    enum { NS_PER_RECORD = 150, NS_PER_KIB = 1500 };
+    const struct kv_node *node = arg;
+    struct kv_machine_stats stats;
+
+    kv_machine_stats(node->machine, &stats);
+    return (stats.keys + stats.versions + stats.topic_messages) * NS_PER_RECORD +
+           kv_node_state_bytes(arg) / KV_KIB * NS_PER_KIB;
+}
+
 void kv_node_room_turn(struct kv_node *node)
 {
     const uint64_t least = node->options.room_history_bytes;

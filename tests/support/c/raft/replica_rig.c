@@ -209,8 +209,12 @@ static void on_peer_info(void *arg, uint64_t peer_id, const struct kv_peer_info 
 
 static uint64_t state_bytes(void *arg)
 {
-    (void)arg;
-    return 0;
+    return ((const struct replica_rig *)arg)->state_bytes;
+}
+
+static uint64_t state_load_ns(void *arg)
+{
+    return ((const struct replica_rig *)arg)->load_ns;
 }
 
 static void *snapshot_open(void *arg)
@@ -307,6 +311,7 @@ static const struct kv_replica_ops replica_ops = {
     .state =
         {
             .bytes = state_bytes,
+            .load_ns = state_load_ns,
             .snapshot_open = snapshot_open,
             .snapshot_read = snapshot_read,
             .snapshot_close = snapshot_close,
