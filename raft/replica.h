@@ -23,8 +23,10 @@ struct kv_snapshot_meta;
 /* As raft_entry_type of the core. */
 enum kv_entry_type { KV_ENTRY_COMMAND = 1, KV_ENTRY_BARRIER = 2, KV_ENTRY_CHANGE = 3 };
 
-/* Of a disk, as members tell each other: less than the reserve is SHORT, less than half NONE. */
-enum kv_room { KV_ROOM_NONE, KV_ROOM_SHORT, KV_ROOM_ENOUGH };
+/* Of a disk, as members tell each other: less than the reserve is SHORT, less than half NONE. A
+ * TIGHT disk has its reserve, but the next snapshot may take it. That value is last, because
+ * releases before 0.12.0 take all from ENOUGH on as room for writes. */
+enum kv_room { KV_ROOM_NONE, KV_ROOM_SHORT, KV_ROOM_ENOUGH, KV_ROOM_TIGHT };
 
 enum kv_role { KV_ROLE_STARTING, KV_ROLE_FOLLOWER, KV_ROLE_CANDIDATE, KV_ROLE_LEADER };
 
@@ -251,6 +253,7 @@ struct kv_replica_status {
     int64_t disk_free_bytes;     /* at the last look, one second ago; below 0: not known */
     uint64_t disk_reserve_bytes; /* with less than this free it is short */
     bool has_room;               /* leader: what grows may be admitted */
+    bool needs_room;             /* leader: its disk, or too many others, are tight or short */
     bool can_write;              /* leader: anything may */
     /* The files of the log are gone. The replica has left consensus for good, and applies nothing.
      */

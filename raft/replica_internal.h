@@ -233,10 +233,12 @@ void kv_replica_check_space(struct kv_replica *r);
 uint64_t kv_replica_reserve_bytes(const struct kv_replica *r);
 /* Looks when the log has another segment: it may fill the disk within a second. */
 void kv_replica_space_turn(struct kv_replica *r);
-/* The disk is short of it, and the log and the newest snapshot have far more than the state. */
+/* The disk is tight or short, and the log and the newest snapshot have far more than the state. */
 bool kv_replica_snapshot_makes_room(const struct kv_replica *r);
 /* On the leader: may what grows be admitted? We and a majority of the voters have room. */
 bool kv_replica_has_room(const struct kv_replica *r);
+/* On the leader: is our disk tight or short, or those of so many that no majority is left? */
+bool kv_replica_needs_room(const struct kv_replica *r);
 /* On the leader: can anything be committed? Our log and a majority take entries. */
 bool kv_replica_can_write(const struct kv_replica *r);
 void kv_replica_note_room(struct kv_peer *peer, const struct raft_append_entries_result *result);

@@ -406,7 +406,7 @@ static struct kv_member_sight sight_of(struct kv_replica *r, uint64_t id)
             .is_connected = true, .can_vote = true, .address = r->options.peer_address};
     }
     sight.is_connected = peer->outbox.connected;
-    sight.can_vote = peer->room == KV_ROOM_ENOUGH && !peer->is_unfit;
+    sight.can_vote = peer->room >= KV_ROOM_ENOUGH && !peer->is_unfit;
     sight.n_ready = peer->n_ready;
     sight.n_absent = peer->n_absent;
     sight.address = peer->said_address[0] ? peer->said_address : NULL;

@@ -232,6 +232,7 @@ void kv_replica_restore(struct kv_replica *r, void *restore)
             kept->descriptor.configuration_index,
             kv_slice_of(kept->configuration.data, kept->configuration.size));
         r->options.ops->restore_install(r->options.arg, restore, kept->descriptor.index);
+        r->snapshots.state_bytes = r->options.ops->state.bytes(r->options.arg);
         r->restored_index = kept->descriptor.index;
         r->restored_term = kept->descriptor.term;
     }
@@ -250,6 +251,11 @@ static bool has_ended(void *arg)
 }
 
 static bool has_room(void *arg)
+{
+    return ((const struct kv_replica *)arg)->room >= KV_ROOM_ENOUGH;
+}
+
+static bool is_roomy(void *arg)
 {
     return ((const struct kv_replica *)arg)->room == KV_ROOM_ENOUGH;
 }
@@ -297,6 +303,7 @@ void kv_replica_snapshots_init(struct kv_replica *r)
         .now_ms = now_ms,
         .has_ended = has_ended,
         .has_room = has_room,
+        .is_roomy = is_roomy,
         .applied = applied,
         .taken = taken,
         .has_entry = has_entry,

@@ -33,11 +33,25 @@ bool kv_replica_snapshot_makes_room(const struct kv_replica *r)
                2 * r->options.ops->state.bytes(r->options.arg) + log_reserve_bytes(r);
 }
 
+/* With less than this free the disk is tight. The next snapshot must fit beside the reserve, and so
+ * must the log that is written until a smaller snapshot has made room. */
+static uint64_t ample_bytes(const struct kv_replica *r)
+{
+    const uint64_t next = kv_snapshots_next_bytes(&r->snapshots);
+    const uint64_t unwritten = next - kv_min_u64(next, r->snapshots.take.written_bytes);
+
+    return kv_max_u64(kv_replica_reserve_bytes(r), next) + unwritten +
+           next / KV_SNAPSHOT_LOG_TIMES + 2 * log_reserve_bytes(r);
+}
+
 /* A disk that cannot say is not full: a write will tell. */
 static enum kv_room room_of(const struct kv_replica *r, int64_t free_bytes)
 {
-    if (free_bytes < 0 || (uint64_t)free_bytes >= kv_replica_reserve_bytes(r)) {
+    if (free_bytes < 0 || (uint64_t)free_bytes >= ample_bytes(r)) {
         return KV_ROOM_ENOUGH;
+    }
+    if ((uint64_t)free_bytes >= kv_replica_reserve_bytes(r)) {
+        return KV_ROOM_TIGHT;
     }
     return (uint64_t)free_bytes >= log_reserve_bytes(r) / 2 ? KV_ROOM_SHORT : KV_ROOM_NONE;
 }
@@ -73,7 +87,8 @@ static void done(struct kv_job *job)
         return;
     }
     if (room != r->room) {
-        static const char *const events[] = {"disk_is_full", "disk_is_short", "disk_has_room"};
+        static const char *const events[] = {
+            "disk_is_full", "disk_is_short", "disk_has_room", "disk_is_tight"};
 
         r->room = room;
         r->changed = true;
@@ -93,7 +108,7 @@ static void done(struct kv_job *job)
         (uint64_t)check->free_bytes > r->options.ops->state.bytes(r->options.arg)) {
         r->snapshots.retry_ms = 0; /* what had no room may have it now */
     }
-    if (room != KV_ROOM_ENOUGH && kv_replica_is_leader(r)) {
+    if (room < KV_ROOM_ENOUGH && kv_replica_is_leader(r)) {
         hand_over(r);
     }
 }
@@ -123,8 +138,8 @@ void kv_replica_space_turn(struct kv_replica *r)
     }
 }
 
-/* Have a majority of the voters so much, ourselves counted as if we had? */
-static bool majority_has(const struct kv_replica *r, enum kv_room room)
+/* Have a majority of the voters a room from `least` to `most`, ourselves counted as if we had? */
+static bool majority_has(const struct kv_replica *r, enum kv_room least, enum kv_room most)
 {
     unsigned n_voters = 0;
     unsigned n_roomy = 0;
@@ -135,7 +150,8 @@ static bool majority_has(const struct kv_replica *r, enum kv_room room)
         if (server->role == RAFT_VOTER) {
             n_voters++;
             for (size_t j = 0; j < r->n_peers; j++) {
-                n_roomy += r->peers[j].id == server->id && r->peers[j].room >= room;
+                n_roomy += r->peers[j].id == server->id && r->peers[j].room >= least &&
+                           r->peers[j].room <= most;
             }
         }
     }
@@ -144,12 +160,17 @@ static bool majority_has(const struct kv_replica *r, enum kv_room room)
 
 bool kv_replica_has_room(const struct kv_replica *r)
 {
-    return r->room == KV_ROOM_ENOUGH && majority_has(r, KV_ROOM_ENOUGH);
+    return r->room >= KV_ROOM_ENOUGH && majority_has(r, KV_ROOM_ENOUGH, KV_ROOM_TIGHT);
+}
+
+bool kv_replica_needs_room(const struct kv_replica *r)
+{
+    return r->room != KV_ROOM_ENOUGH || !majority_has(r, KV_ROOM_ENOUGH, KV_ROOM_ENOUGH);
 }
 
 bool kv_replica_can_write(const struct kv_replica *r)
 {
-    return !kv_wal_is_out_of_room(r->wal) && majority_has(r, KV_ROOM_SHORT);
+    return !kv_wal_is_out_of_room(r->wal) && majority_has(r, KV_ROOM_SHORT, KV_ROOM_TIGHT);
 }
 
 void kv_replica_note_room(struct kv_peer *peer, const struct raft_append_entries_result *result)
@@ -160,7 +181,7 @@ void kv_replica_note_room(struct kv_peer *peer, const struct raft_append_entries
 
     if ((result->features & KV_RAFT_FEATURE_CAPACITY) && !is_of_guard_1) {
         peer->room =
-            result->capacity < KV_ROOM_ENOUGH ? (enum kv_room)result->capacity : KV_ROOM_ENOUGH;
+            result->capacity <= KV_ROOM_TIGHT ? (enum kv_room)result->capacity : KV_ROOM_ENOUGH;
     }
 }
 

@@ -623,6 +623,11 @@ void kv_redis_write_failure(const struct kv_redis_call *call,
             out, "%s %s", call->host->is_of_machine ? "ERR" : "TRYAGAIN", reply->message);
         return;
     }
+    if (reply->code == KV__CODE__NO_SPACE && reply->hint &&
+        strcmp(reply->hint->limit, "disk") == 0) {
+        kv_redis_write_error(out, KV_REDIS_OOM " A disk is full: %s", reply->message);
+        return;
+    }
     if (reply->hint && reply->hint->hll_fault != KV__HLL_FAULT__HLL_FAULT_NONE) {
         kv_redis_write_error(out,
                              reply->hint->hll_fault == KV__HLL_FAULT__HLL_FAULT_HEADER

@@ -1,5 +1,6 @@
 /* Which snapshots are kept, and the removal of files that are not. */
 #include "common/assert.h"
+#include "common/math/min_max.h"
 #include "raft/snapshot/snapshots.h"
 
 #include <string.h>
@@ -92,6 +93,14 @@ uint64_t kv_snapshots_newest_bytes(const struct kv_snapshots *s)
     return s->n_kept > 0 ? s->kept[0].descriptor.size_bytes : 0;
 }
 
+uint64_t kv_snapshots_next_bytes(const struct kv_snapshots *s)
+{
+    const uint64_t state = s->options.state->bytes(s->options.state_arg);
+    const uint64_t grown = state - kv_min_u64(state, s->state_bytes);
+
+    return kv_min_u64(state, kv_snapshots_newest_bytes(s) + grown);
+}
+
 static bool is_fetched(const struct kv_kept_snapshot *kept, uint64_t now_ms)
 {
     return kept->fetched_ms != 0 && now_ms < kept->fetched_ms + KV_SNAPSHOT_FETCH_IDLE_MS;
@@ -144,7 +153,7 @@ uint64_t kv_snapshots_release_index(const struct kv_snapshots *s)
 {
     uint64_t now_ms = s->options.ops->now_ms(s->options.arg);
     uint64_t index = s->n_kept > 1                              ? s->kept[1].descriptor.index
-                     : s->options.ops->has_room(s->options.arg) ? 0
+                     : s->options.ops->is_roomy(s->options.arg) ? 0
                                                                 : s->kept[0].descriptor.index;
 
     for (size_t i = 0; i < s->n_kept; i++) {
@@ -207,10 +216,10 @@ bool kv_snapshots_is_removing(const struct kv_snapshots *s)
     return s->removal.under_way || s->n_unwanted > 0;
 }
 
-/* Two are kept, one when the disk is short, and those that somebody fetches. */
+/* Two are kept, one when the disk is tight, and those that somebody fetches. */
 void kv_snapshots_prune(struct kv_snapshots *s)
 {
-    size_t wanted = s->options.ops->has_room(s->options.arg) ? 2 : 1;
+    size_t wanted = s->options.ops->is_roomy(s->options.arg) ? 2 : 1;
     uint64_t now_ms = s->options.ops->now_ms(s->options.arg);
 
     if (s->n_unwanted > 0 && !s->removal.under_way) {

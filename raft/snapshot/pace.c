@@ -17,7 +17,7 @@ void kv_snapshots_note_applied(struct kv_snapshots *s, size_t bytes, uint64_t at
 bool kv_snapshots_give_way(const struct kv_snapshots *s)
 {
     return now_ms(s) < s->busy_until_ms && !s->is_quiescing &&
-           s->options.ops->has_room(s->options.arg);
+           s->options.ops->is_roomy(s->options.arg);
 }
 
 uint64_t kv_pace_allowed_bytes(const struct kv_pace *pace, const struct kv_snapshots *s)

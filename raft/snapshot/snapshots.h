@@ -19,7 +19,8 @@
 struct kv_snapshots_ops {
     uint64_t (*now_ms)(void *arg); /* never runs back */
     bool (*has_ended)(void *arg);  /* then jobs only clean up */
-    bool (*has_room)(void *arg);   /* the disk has */
+    bool (*has_room)(void *arg);   /* the disk has its reserve ... */
+    bool (*is_roomy)(void *arg);   /* ... and is not tight either */
     /* What is applied, to be written now: all of *ret_meta but the ids. The configuration is
      * copied. False: no snapshot may be taken of it. */
     bool (*applied)(void *arg, struct kv_snapshot_meta *ret_meta);
@@ -72,7 +73,9 @@ struct kv_snapshot_take {
     void *state;              /* of state->snapshot_open */
     uint64_t log_bytes;
     uint64_t replay_ns;
-    size_t job_bytes; /* a job ends with the block that reaches so many */
+    uint64_t state_bytes;
+    uint64_t written_bytes; /* by the jobs that are done */
+    size_t job_bytes;       /* a job ends with the block that reaches so many */
     struct kv_pace pace;
     uint64_t rests_until_ms;
     unsigned n_given_up; /* in a row, before this one; then it does not rest */
@@ -188,6 +191,7 @@ struct kv_snapshots {
     size_t n_kept;
     struct kv_snapshot_id unwanted[KV_SNAPSHOTS_MAX]; /* files to be removed */
     size_t n_unwanted;
+    uint64_t state_bytes;   /* of the state that the newest has */
     uint64_t log_bytes;     /* applied since the newest */
     uint64_t replay_ns;     /* that a start would need to apply these entries, estimated */
     uint64_t applied_bytes; /* since the start */
@@ -216,6 +220,8 @@ struct kv_kept_snapshot *
 kv_snapshots_find(struct kv_snapshots *snapshots, uint64_t index, uint64_t term);
 /* 0: there is none. */
 uint64_t kv_snapshots_newest_bytes(const struct kv_snapshots *snapshots);
+/* Estimates the file of a snapshot of the present state. What is new counts as incompressible. */
+uint64_t kv_snapshots_next_bytes(const struct kv_snapshots *snapshots);
 /* The file is complete and synced: keeps it, in place of all when it is installed. */
 void kv_snapshots_keep(struct kv_snapshots *snapshots,
                        const struct kv_snapshot_descriptor *descriptor,
@@ -242,7 +248,7 @@ void kv_snapshots_submit(const struct kv_snapshots *snapshots, struct kv_job *jo
 
 /* pace.c. Counts an entry that was applied at this time. */
 void kv_snapshots_note_applied(struct kv_snapshots *snapshots, size_t bytes, uint64_t at_ms);
-/* Do writes wait for the disk and the core now? Not on a short disk, where snapshots make room. */
+/* Do writes wait for the disk and the core now? Not on a tight disk, where snapshots make room. */
 bool kv_snapshots_give_way(const struct kv_snapshots *snapshots);
 /* Returns what the next step may have beside writes. It grows with the time since the last step,
  * and faster than the log, which a restart or the peer has to apply afterwards. */

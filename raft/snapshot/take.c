@@ -139,6 +139,7 @@ static void take_succeeded(struct kv_snapshots *s)
            take->result.term,
            take->result.size_bytes);
     s->n_taken++;
+    s->state_bytes = take->state_bytes;
     s->log_bytes -= kv_min_u64(take->log_bytes, s->log_bytes);
     s->replay_ns -= kv_min_u64(take->replay_ns, s->replay_ns);
     s->options.ops->taken(s->options.arg,
@@ -165,6 +166,7 @@ static void take_done(struct kv_job *job)
     const struct kv_state_ops *state = s->options.state;
     bool has_ended = s->options.ops->has_ended(s->options.arg);
 
+    take->written_bytes = take->writer ? kv_snapshot_writer_bytes(take->writer) : 0;
     if (take->status == 1 && !has_ended) {
         rest_or_write(s);
         return;
@@ -223,6 +225,7 @@ static void start_take(struct kv_snapshots *s)
     take->meta.configuration = kv_slice_of(take->configuration.data, take->configuration.size);
     take->log_bytes = s->log_bytes;
     take->replay_ns = s->replay_ns;
+    take->state_bytes = s->options.state->bytes(s->options.state_arg);
     take->under_way = true;
     take->job.run = run_take;
     take->job.done = take_done;

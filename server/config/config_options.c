@@ -282,7 +282,7 @@ const struct kv_option kv_options[] = {
      1024 * 1024,
      1024 * 1024 * 1024,
      "bytes",
-     "a snapshot is taken after this much log, or half the size of the state if that is more"},
+     "a snapshot is taken after this much log or half of the state, and sooner for slow commands"},
     {"snapshot-transfer-rate",
      KV_OPTION_SIZE,
      FIELD(snapshot_bytes_per_s),

@@ -587,7 +587,7 @@ static bool is_serving(const struct kv_node *node)
 /* This node's disk, or as the leader sees it those of a majority. */
 static bool is_short(const struct kv_replica_status *status)
 {
-    return status->room != KV_ROOM_ENOUGH || (status->role == KV_ROLE_LEADER && !status->has_room);
+    return status->room < KV_ROOM_ENOUGH || (status->role == KV_ROLE_LEADER && !status->has_room);
 }
 
 static void fill_replica_status(struct kv_node *node, struct kv_node_status *ret_status)

@@ -314,7 +314,13 @@ struct kv_node {
 
     uint64_t restored_index; /* of the entry Restored: nobody is served before it; 0: none */
 
-    int64_t room_revision; /* up to which history has given way to a short disk, as we proposed */
+    /* The last cut of history that this leader has proposed for a tight or short disk. */
+    struct {
+        int64_t revision;
+        bool was_short_only;
+        uint64_t at_ms;
+        uint64_t history_bytes; /* before it */
+    } room_cut;
 
     struct kv_trial trial;
     struct kv_trial shard_trial;
@@ -649,8 +655,7 @@ void kv_node_drop_remote(struct kv_node *node, struct kv_op *op);
 struct kv_retired_machine;
 uint64_t kv_node_state_bytes(void *arg);
 uint64_t kv_node_state_load_ns(void *arg);
-/* On the leader. While a disk is short, history goes when it is a large part of the state: deletes
- * are to make room, and the next snapshot would have what they deleted. */
+/* On the leader: cuts history that is a large part of the state, while disks need room. */
 void kv_node_room_turn(struct kv_node *node);
 /* Gives up a snapshot that keeps too much memory from being freed. The next one may keep twice as
  * much, so that steady writes do not prevent all snapshots. */

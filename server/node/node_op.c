@@ -298,6 +298,9 @@ void kv_node_fail(struct kv_node *node, struct kv_op *op, int status, const char
     va_start(arguments, format);
     kv_vformat(message, sizeof message, format, arguments);
     va_end(arguments);
+    if (status == KV_NO_SPACE) {
+        hint.limit = (char *)(uintptr_t) "disk"; /* a full store is the machine's refusal */
+    }
     fail_with(node, op, status, &hint, message);
 }
 

@@ -15,23 +15,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* ---------------------------------------------------------------- a view of the state */
-
-struct node_view {
-    struct kv_machine_view *view;
-    struct kv_machine *machine; /* that it is of: another may be installed meanwhile */
-};
-
-/* A machine that another has taken the place of; freed on the snapshot worker, since that takes
- * long, as soon as no view of it is open. */
-struct kv_retired_machine {
-    struct kv_job job;
-    struct kv_node *node;
-    struct kv_machine *machine;
-    size_t n_views;
-    bool is_submitted;
-    struct kv_retired_machine *next;
-};
+/* ---------------------------------------------------------------- the size of the state */
 
 uint64_t kv_node_state_bytes(void *arg)
 {
@@ -54,45 +38,91 @@ uint64_t kv_node_state_load_ns(void *arg)
            kv_node_state_bytes(arg) / KV_KIB * NS_PER_KIB;
 }
 
+/* ---------------------------------------------------------------- room on the disk */
+
+enum {
+    /* A disk that still takes writes is not worth a cut of less: times KV_ROOM_HISTORY_BYTES. */
+    TIGHT_HISTORY_TIMES = 16,
+    /* The nodes look at their disks so often. Before that, the effect of a cut is unknown. */
+    CUT_INTERVAL_MS = 1000,
+};
+
+/* A tight disk costs the older half of the revisions at a time. A short one costs all: deletes are
+ * to make room, and the next snapshot would have what they deleted. False: nothing is to go now. */
+static bool
+choose_cut(const struct kv_node *node, const struct kv_machine_stats *stats, Kv__Compact *ret_cut)
+{
+    const uint64_t least =
+        node->options.room_history_bytes ? node->options.room_history_bytes : KV_ROOM_HISTORY_BYTES;
+    const uint64_t history_bytes = stats->history_bytes + stats->oldest_bytes;
+    const int64_t newest = kv_machine_revision(node->machine);
+    const int64_t oldest = kv_machine_oldest_revision(node->machine);
+
+    if (history_bytes < least || history_bytes < (stats->data_bytes + stats->topic_bytes) / 2) {
+        return false;
+    }
+    if (!node->replica_status.has_room) {
+        ret_cut->revision = newest;
+        /* The newest revision may be the deletion that is to make room. */
+        ret_cut->with_events = kv_machine_keeps_oldest_events(node->machine);
+        return newest != node->room_cut.revision;
+    }
+    if (kv_node_now_ns(node) / 1000000 < node->room_cut.at_ms + CUT_INTERVAL_MS &&
+        (oldest < node->room_cut.revision || history_bytes < node->room_cut.history_bytes)) {
+        return false;
+    }
+    ret_cut->revision = oldest + (newest - oldest) / 2;
+    return ret_cut->revision > oldest && history_bytes >= TIGHT_HISTORY_TIMES * least;
+}
+
 void kv_node_room_turn(struct kv_node *node)
 {
-    const uint64_t least = node->options.room_history_bytes;
+    const struct kv_replica_status *status = &node->replica_status;
     Kv__Request request = KV__REQUEST__INIT;
     Kv__Compact compact = KV__COMPACT__INIT;
     struct kv_machine_stats stats;
-    uint64_t history_bytes;
 
-    if (node->replica_status.has_room) {
+    if (!status->needs_room) {
         return;
     }
     kv_machine_stats(node->machine, &stats);
-    history_bytes = stats.history_bytes + stats.oldest_bytes;
-    if (history_bytes < (least ? least : KV_ROOM_HISTORY_BYTES) ||
-        history_bytes < (stats.data_bytes + stats.topic_bytes) / 2) {
-        return;
-    }
-    compact.revision = kv_machine_revision(node->machine);
-    if (compact.revision == node->room_revision) {
-        return; /* it is under way */
-    }
-    /* The newest revision may be the deletion that is to make room. */
-    compact.with_events = kv_machine_keeps_oldest_events(node->machine);
     request.command_case = KV__REQUEST__COMMAND_COMPACT;
     request.compact = &compact;
-    if (kv_node_propose_own(node, &request)) {
-        KV_REACHED("history-gives-way");
-        node->room_revision = compact.revision;
-        KV_LOG(WARN,
-               "node",
-               "history_cut",
-               "revision=%" PRId64 " bytes=%" PRIu64 " reason=\"%s\"",
-               compact.revision,
-               history_bytes,
-               node->replica_status.room != KV_ROOM_ENOUGH
-                   ? "the disk of this node is at its reserve"
-                   : "the disks of too many other voters are at their reserve");
+    if (!choose_cut(node, &stats, &compact) || !kv_node_propose_own(node, &request)) {
+        return;
     }
+    KV_REACHED("history-gives-way");
+    node->room_cut.revision = compact.revision;
+    node->room_cut.at_ms = kv_node_now_ns(node) / 1000000;
+    node->room_cut.history_bytes = stats.history_bytes + stats.oldest_bytes;
+    KV_LOG(WARN,
+           "node",
+           "history_cut",
+           "revision=%" PRId64 " bytes=%" PRIu64 " reason=\"%s %s\"",
+           compact.revision,
+           node->room_cut.history_bytes,
+           status->room != KV_ROOM_ENOUGH ? "the disk of this node is"
+                                          : "the disks of too many other voters are",
+           status->has_room ? "near the reserve" : "at the reserve");
 }
+
+/* ---------------------------------------------------------------- a view of the state */
+
+struct node_view {
+    struct kv_machine_view *view;
+    struct kv_machine *machine; /* that it is of: another may be installed meanwhile */
+};
+
+/* A machine that another has taken the place of; freed on the snapshot worker, since that takes
+ * long, as soon as no view of it is open. */
+struct kv_retired_machine {
+    struct kv_job job;
+    struct kv_node *node;
+    struct kv_machine *machine;
+    size_t n_views;
+    bool is_submitted;
+    struct kv_retired_machine *next;
+};
 
 void kv_node_bound_snapshot(struct kv_node *node)
 {

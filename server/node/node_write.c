@@ -340,7 +340,7 @@ static void fail_for_room(struct kv_node *node, struct kv_op *op)
     const struct kv_replica_status *status = &node->replica_status;
     const char *what = status->can_write ? "reads and deletes go on" : "reads go on";
 
-    if (status->room != KV_ROOM_ENOUGH) {
+    if (status->room < KV_ROOM_ENOUGH) {
         kv_node_fail(node,
                      op,
                      KV_NO_SPACE,

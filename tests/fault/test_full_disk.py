@@ -6,8 +6,9 @@ import signal
 import subprocess
 
 import pytest
+import redis
 
-from kvcluster import MIB, PATIENCE_S, Cluster, kv, wait_until
+from kvcluster import HOST, MIB, PATIENCE_S, WITH_REDIS, Cluster, kv, wait_until
 from shards import Shards
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="mounting a small disk needs root")
@@ -132,13 +133,16 @@ def said(node, pattern):
 
 
 def test_a_full_disk_refuses_growth_and_clears_by_itself(disks):
-    with disks(1, 160) as cluster:
+    with disks(1, 160, [WITH_REDIS]) as cluster:
         node = cluster.nodes[1]
         client = node.client()
         assert client.put(b"key", b"value").code == kv.OK
         node.disk.fill(SHORT)
         reply = wait_until(lambda: (r := client.put(b"key2", b"x")).code != kv.OK and r, "writes are refused")
         assert reply.code == kv.NO_SPACE and "disk of node 1" in reply.message and str(node.directory) in reply.message
+        with redis.Redis(HOST, node.ports["redis"]) as program, pytest.raises(redis.ResponseError) as refused:
+            program.set("key2", "x")
+        assert re.search(r"not allowed when used memory > 'maxmemory'\. .*the disk of node 1", str(refused.value))
         assert client.call(status=kv.Status()).status.state == "no-space"
         assert client.get(b"key").get.kv.value == b"value"
         assert client.call(delete=kv.Delete(keys=[b"key"])).code == kv.OK
@@ -169,6 +173,23 @@ def test_deletes_make_room_on_a_disk_that_the_store_has_filled(disks, nodes):
             wait_until(lambda: ask(delete=everything).code == kv.OK, "it is deleted")
             wait_until(lambda: ask(put=kv.Put(key=b"new", value=b"x")).code == kv.OK, "writes go on")
         assert any(said(node, "history_cut") for node in cluster.nodes.values())
+
+
+@pytest.mark.parametrize("small", [[1], [2, 3]], ids=["leader", "followers"])
+def test_history_is_cut_before_a_write_is_refused(disks, small):
+    """The data is 100 KB. Its history alone would outgrow the disk."""
+    with disks(max(small), 300) as cluster:
+        if 1 not in small:
+            subprocess.run(["mount", "-o", "remount,size=2g", cluster.nodes[1].disk.path], check=True)
+            assert cluster.kvctl("leader", "transfer", "1").returncode == 0
+        client = cluster.nodes[1].client()
+        for _ in range(3000):
+            reply = client.put(b"job", os.urandom(100_000))
+            assert reply.code == kv.OK, reply
+        assert client.get(b"job", at_revision=reply.revision - 1).code == kv.OK
+        client.close()
+        assert said(cluster.nodes[1], "history_cut .* near the reserve")
+        assert not any(said(node, "disk_is_short") for node in cluster.nodes.values())
 
 
 def test_a_full_disk_that_copies_on_write(disks):

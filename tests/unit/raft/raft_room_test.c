@@ -44,6 +44,17 @@ static void short_disks_count_until_they_have_room(void **state)
     assert_true(kv_replica_has_room(rig.replica));
 }
 
+static void tight_disks_take_writes_and_ask_for_room(void **state)
+{
+    (void)state;
+    assert_false(kv_replica_needs_room(rig.replica));
+    both_report(KV_ROOM_TIGHT, 1);
+    assert_true(kv_replica_has_room(rig.replica) && kv_replica_can_write(rig.replica));
+    assert_true(kv_replica_needs_room(rig.replica));
+    both_report(KV_ROOM_ENOUGH, 1);
+    assert_false(kv_replica_needs_room(rig.replica));
+}
+
 static void the_answer_to_an_older_leader_reports_the_disk_as_it_is(void **state)
 {
     const Kv__PeerMessage *answer;
@@ -78,6 +89,7 @@ int main(void)
 #define CASE(name) cmocka_unit_test_setup_teardown(name, open_leader, close_healthy_replica)
     const struct CMUnitTest tests[] = {
         CASE(short_disks_count_until_they_have_room),
+        CASE(tight_disks_take_writes_and_ask_for_room),
         CASE(the_answer_to_an_older_leader_reports_the_disk_as_it_is),
         CASE(that_answer_of_an_older_release_is_no_full_disk),
         CASE(a_report_ends_with_its_term),

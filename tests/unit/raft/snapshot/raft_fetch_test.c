@@ -180,7 +180,7 @@ static void an_offer_without_room_is_taken_later(void **state)
     rig.replica->room = KV_ROOM_SHORT;
     offer();
     assert_null(asked());
-    rig.replica->room = KV_ROOM_ENOUGH;
+    rig.replica->room = KV_ROOM_TIGHT;
     replica_rig_wait(&rig, 200);
     replica_rig_settle(&rig);
     assert_int_equal(asked()->size, KV_SNAPSHOT_PIECE_BYTES);
