@@ -42,11 +42,12 @@ def test_filters_select_clients(kvd):
         for words, names in {
                 "NAME a": b"a", "NOT-NAME a": b"b", "DB 3": b"b", "DB 3 NAME a": b"",
                 "LIB-NAME lib": b"b", "SKIPME yes": b"b", "MAXAGE 999": b"", "IDLE 999": b"",
-                "FLAGS N": b"ba", "FLAGS P": b"", f"NOT-ID {ids[1]}": b"a",
-                f"IP {kvd[0]}": b"ba", f"LADDR {kvd[0]}:{kvd[1]}": b"ba"}.items():
+                "FLAGS N": b"ab", "FLAGS P": b"", f"NOT-ID {ids[1]}": b"a",
+                f"IP {kvd[0]}": b"ab", f"LADDR {kvd[0]}:{kvd[1]}": b"ab"}.items():
             listed = a.call("CLIENT", "LIST", "ID", *ids, *words.split())
             assert listed[:1] == b"$", words
-            assert b"".join(re.findall(rb" name=(.)", listed)) == names, words
+            # Two network threads may take up the two connections in either order.
+            assert b"".join(sorted(re.findall(rb" name=(.)", listed))) == names, words
         for words in ("NAME b DB", "NAME b DB 99", "NOT-IDLE 1", "MAXAGE 0", "FLAGS ?", "ID x"):
             assert a.call("CLIENT", "KILL", *words.split()).startswith(b"-ERR"), words
         assert a.call("CLIENT", "KILL", "ID", *ids) == b":1\r\n"
