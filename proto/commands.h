@@ -174,6 +174,8 @@ enum kv_command_flags {
     X(compact, COMPACT, WRITE, 0, OWN)                                               \
     X(key_history, KEY_HISTORY, READ, KV_IN_TXN, READS)                              \
     X(digest, DIGEST, READ, 0, OWN)                                                  \
+    X(revision_at, REVISION_AT, READ, 0, LOGIN)                                      \
+    X(history_hold, HISTORY_HOLD, WRITE, 0, NOTHING)                                 \
     /* scripts and libraries of functions */                                         \
     X(script, SCRIPT, WRITE, KV_IN_TXN | KV_GROWS, OWN)                              \
     X(script_read, SCRIPT_READ, READ, KV_IN_TXN, OWN)                                \

@@ -94,7 +94,7 @@ static uint8_t *pack_plain(const Kv__Request *request, struct kv_arena *arena, u
     if (request->session) {
         p = put_stamp(p, request->session);
     }
-    p = put_field(p, 6, request->by_redis);
+    p = put_field(put_field(p, 6, request->by_redis), 7, request->is_short);
     p = kv_varint_put(p, KV_WIRE_TAG(request->command_case, KV_WIRE_BYTES));
     if (is_put) {
         p = kv_varint_put(p, size_of_bytes(key) + size_of_bytes(value));

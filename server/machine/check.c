@@ -152,6 +152,8 @@ void kv_machine_check_invariants(const struct kv_machine *machine)
     kv_tree_check_invariants(&machine->store.elements);
     kv_tree_check_invariants(&machine->store.scores);
     kv_history_check_invariants(&machine->store.history, machine->store.revision);
+    kv_archive_check_invariants(&machine->store);
+    kv_zones_check_invariants(&machine->store.past.zones);
     kv_sessions_check_invariants(&machine->sessions);
     kv_waiters_check_invariants(&machine->waiters);
     kv_topics_check_invariants(&machine->topics, machine->store.revision);

@@ -5,6 +5,7 @@
 #include "common/math/min_max.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/state/hidden.h"
+#include "server/machine/state/retention.h"
 #include "server/machine/store/deadlines.h"
 #include "server/machine/store/shards/shards.h"
 #include "server/machine/store/zset_index.h"
@@ -23,6 +24,8 @@ int kv_machine_begin(struct kv_machine *machine,
                      uint32_t machine_version,
                      int64_t cluster_time_ms)
 {
+    const bool had_dates = kv_machine_version(machine) >= KV_SHORT_HISTORY_VERSION;
+
     KV_ASSERT(index > machine->applied_index);
     if (machine_version > KV_MACHINE_VERSION) {
         return KV_UNSUPPORTED;
@@ -45,6 +48,10 @@ int kv_machine_begin(struct kv_machine *machine,
     machine->applied_index = index;
     if (cluster_time_ms > machine->cluster_time_ms) {
         machine->cluster_time_ms = cluster_time_ms;
+    }
+    machine->store.history.entry_unix_ms = kv_retention_date(machine);
+    if (!had_dates) {
+        machine->store.past.undated_until_ms = machine->store.history.entry_unix_ms;
     }
     kv_copies_reset(&machine->store.copies);
     machine->entry_changed = false;
@@ -170,25 +177,13 @@ static void reclaim_after_entry(struct kv_machine *machine, uint64_t replaced_by
 void kv_machine_end(struct kv_machine *machine)
 {
     const uint64_t replaced_bytes = machine->store.history.new_bytes + machine->store.dropped_bytes;
-    struct kv_history_limits limits;
 
     kv_machine_expire(machine, KV_EXPIRE_PIECES);
     kv_machine_serve_rest(machine);
     kv_machine_update_data_room(machine);
     kv_quotas_count(&machine->store.quotas, NULL, &machine->store.tree, machine->count_per_entry);
     kv_shards_count(machine->store.shards, &machine->store.tree, machine->count_per_entry);
-    limits = (struct kv_history_limits){
-        .now_ms = machine->cluster_time_ms,
-        .age_ms = machine->settings.history_age_ms,
-        .bytes = kv_machine_history_room(machine),
-        .keeps_oldest = kv_machine_keeps_oldest_events(machine),
-    };
-    /* Not when all of the entry was compacted by its end. */
-    if (machine->entry_changed &&
-        machine->store.revision > machine->store.history.oldest_revision) {
-        kv_history_mark(&machine->store.history, machine->store.revision, machine->cluster_time_ms);
-    }
-    kv_history_trim(&machine->store.history, &limits);
+    kv_retention_end_entry(machine);
     reclaim_after_entry(machine, replaced_bytes);
 }
 
@@ -237,6 +232,7 @@ int64_t kv_machine_next_due_ms(const struct kv_machine *machine)
     const struct kv_waiter *waiter = kv_waiters_next_due(&machine->waiters);
     const int64_t topics_ms =
         kv_topics_next_due_ms(&machine->topics, machine->settings.topic_age_ms);
+    const int64_t history_ms = kv_retention_due_ms(machine);
     int64_t due_ms = kv_sessions_next_due_ms(&machine->sessions);
     int64_t lease_due_ms = kv_machine_next_lease_due_ms(machine);
     int64_t key_due_ms;
@@ -256,6 +252,7 @@ int64_t kv_machine_next_due_ms(const struct kv_machine *machine)
                                      (uint64_t)machine->cluster_time_ms + EVICT_PAUSE_MS);
     }
     due_ms = topics_ms < due_ms ? topics_ms : due_ms;
+    due_ms = history_ms < due_ms ? history_ms : due_ms;
     if (waiter && waiter->due.deadline_ms < due_ms) {
         due_ms = waiter->due.deadline_ms;
     }
@@ -329,9 +326,13 @@ void kv_machine_stats(const struct kv_machine *machine, struct kv_machine_stats 
     *ret_stats = (struct kv_machine_stats){
         .keys = kv_tree_count(&machine->store.tree),
         .data_bytes = machine->store.data_bytes,
-        .history_bytes = machine->store.history.bytes,
-        .oldest_bytes = machine->store.history.oldest_bytes,
-        .versions = machine->store.history.versions,
+        .elements = kv_tree_count(&machine->store.elements),
+        .history_bytes = kv_store_history_bytes(&machine->store),
+        .oldest_bytes = kv_store_oldest_bytes(&machine->store),
+        .short_history_bytes =
+            machine->store.history.short_bytes + machine->store.history.oldest_short_bytes,
+        .long_oldest_revision = kv_store_long_oldest(&machine->store),
+        .versions = kv_store_versions(&machine->store),
         .used_bytes = kv_machine_used_bytes(machine),
         .sessions = machine->sessions.n,
         .session_bytes = machine->sessions.bytes,
@@ -356,6 +357,7 @@ void kv_machine_stats(const struct kv_machine *machine, struct kv_machine_stats 
             machine->store.tree.retired_bytes + machine->store.elements.retired_bytes +
             machine->store.scores.retired_bytes + machine->topics.names.retired_bytes +
             machine->topics.messages.retired_bytes + machine->leases.by_id.retired_bytes +
-            machine->store.cache.uses.retired_bytes,
+            machine->store.cache.uses.retired_bytes +
+            machine->store.past.archive.index.retired_bytes,
     };
 }

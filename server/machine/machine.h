@@ -100,8 +100,11 @@ struct kv_machine_stats {
     uint64_t data_bytes;    /* keys and values, live */
     uint64_t history_bytes; /* superseded versions, tombstones and events that reads can see */
     uint64_t oldest_bytes;  /* the same of the oldest revision, which only watches see */
-    uint64_t versions;      /* superseded values that reads can see */
-    uint64_t used_bytes;    /* what counts against the data limit */
+    uint64_t short_history_bytes; /* of both, the part of short events */
+    int64_t long_oldest_revision; /* of the long history */
+    uint64_t elements;   /* of large collections, also of those that ended and are not freed */
+    uint64_t versions;   /* superseded values that reads can see */
+    uint64_t used_bytes; /* what counts against the data limit */
     uint64_t sessions;
     uint64_t session_bytes;      /* sessions and the answers that they keep */
     uint64_t waiters;            /* pops that wait */

@@ -31,6 +31,11 @@ static struct kv_record *move_unlogged(void *arg, struct kv_record *record)
                                                                     : move_plain(arg, record);
 }
 
+static struct kv_record *move_archived(void *arg, struct kv_record *record)
+{
+    return kv_archive_move(&((struct kv_machine *)arg)->store.past.archive, record);
+}
+
 static struct kv_record *move_lease(void *arg, struct kv_record *record)
 {
     return kv_leases_move_record(&((struct kv_machine *)arg)->leases, record);
@@ -56,6 +61,7 @@ static const struct {
 } trees[] = {
     {offsetof(struct kv_machine, store.tree), move_unlogged},
     {offsetof(struct kv_machine, store.elements), move_unlogged},
+    {offsetof(struct kv_machine, store.past.archive.index), move_archived},
     {offsetof(struct kv_machine, store.scores), move_plain},
     {offsetof(struct kv_machine, store.deadlines), move_plain},
     {offsetof(struct kv_machine, store.moved_deadlines), move_plain},
@@ -221,7 +227,6 @@ bool kv_machine_defragment(struct kv_machine *machine, size_t work)
 void kv_machine_memory_get(const struct kv_machine *machine, struct kv_machine_memory *ret_memory)
 {
     const struct kv_store *store = &machine->store;
-    const struct kv_machine_history *history = &store->history;
     const uint64_t slack = kv_slabs_slack(&store->slabs);
     const uint64_t slack_max = kv_slabs_slack_max(&store->slabs);
     /* Sessions, leases and scripts lie outside of the slabs. */
@@ -235,13 +240,14 @@ void kv_machine_memory_get(const struct kv_machine *machine, struct kv_machine_m
     *ret_memory = (struct kv_machine_memory){
         .bytes = store->slabs.used_bytes + slack + store->slabs.plain_bytes + outside +
                  machine->waiters.bytes,
-        .history_bytes = history->bytes + history->oldest_bytes,
+        .history_bytes = kv_store_history_bytes(store) + kv_store_oldest_bytes(store),
         .script_bytes = kv_scripts_bytes(machine->scripts),
         .pinned_bytes = pinned,
         .slack_bytes = slack,
         .excess_slack_bytes = slack > slack_max ? slack - slack_max : 0,
-        .counted_bytes = kv_machine_weighed_bytes(machine) + history->oldest_bytes,
-        .has_dead = store->dropped.n > 0 || kv_history_has_dead(history),
+        .counted_bytes = kv_machine_weighed_bytes(machine) + kv_store_oldest_bytes(store),
+        .has_dead = store->dropped.n > 0 || kv_history_has_dead(&store->history) ||
+                    kv_history_has_dead(&store->past.archive.events),
     };
 }
 
@@ -268,7 +274,7 @@ int kv_machine_open_stand_in(struct kv_machine *former, struct kv_machine **ret_
     machine->cluster_time_ms = former->cluster_time_ms;
     machine->applied_index = former->applied_index;
     machine->store.revision = former->store.revision;
-    kv_history_compact(&machine->store.history, machine->store.revision, false);
+    kv_past_compact(&machine->store, machine->store.revision, false);
     *ret_machine = machine;
     return 0;
 }

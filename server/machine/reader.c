@@ -13,6 +13,7 @@ struct kv_machine_reader {
     struct kv_tree_pin tree;
     struct kv_tree_pin elements;
     struct kv_tree_pin scores;
+    struct kv_tree_pin archive;
     struct kv_tree_pin leases; /* for their deadlines: a read may ask for a ttl */
     struct kv_shards shards;
 };
@@ -40,6 +41,7 @@ bool kv_machine_reader_can(const Kv__Request *request)
     case KV__REQUEST__COMMAND_QUOTA_LIST:
     case KV__REQUEST__COMMAND_SHARD_GET:
     case KV__REQUEST__COMMAND_MOVE_READ:
+    case KV__REQUEST__COMMAND_REVISION_AT:
         return false;
     case KV__REQUEST__COMMAND_TXN:
         return can_all(request->txn->then, request->txn->n_then) &&
@@ -49,16 +51,30 @@ bool kv_machine_reader_can(const Kv__Request *request)
     }
 }
 
+/* Returns what kv_history_read_after() and the floors need. */
+static struct kv_machine_history view_of(const struct kv_machine_history *history)
+{
+    return (struct kv_machine_history){.first = history->first,
+                                       .first_at = history->first_at,
+                                       .chunk_bits = history->chunk_bits,
+                                       .n_events = history->n_events,
+                                       .oldest_revision = history->oldest_revision,
+                                       .base_revision = history->base_revision};
+}
+
 int kv_machine_reader_open(struct kv_machine *machine,
                            uint64_t identity,
                            struct kv_machine_reader **ret_reader)
 {
     struct kv_machine_reader *reader = calloc(1, sizeof *reader);
     const struct kv_store *store = &machine->store;
+    struct kv_zones zones;
 
-    if (!reader) {
+    if (!reader || kv_zones_copy(&store->past.zones, &zones) != 0) {
+        free(reader);
         return KV_NO_MEMORY;
     }
+    kv_tree_pin(&machine->store.past.archive.index, &reader->archive, NULL);
     kv_tree_pin(&machine->store.tree, &reader->tree, &reader->machine.store.copies);
     kv_tree_pin(&machine->store.elements, &reader->elements, &reader->machine.store.copies);
     kv_tree_pin(&machine->store.scores, &reader->scores, &reader->machine.store.copies);
@@ -78,11 +94,10 @@ int kv_machine_reader_open(struct kv_machine *machine,
         .tree = reader->tree.view,
         .elements = reader->elements.view,
         .scores = reader->scores.view,
-        .history = {.first = store->history.first,
-                    .first_at = store->history.first_at,
-                    .chunk_bits = store->history.chunk_bits,
-                    .n_events = store->history.n_events,
-                    .oldest_revision = store->history.oldest_revision},
+        .history = view_of(&store->history),
+        .past = {.has_classes = store->past.has_classes,
+                 .archive = {view_of(&store->past.archive.events), reader->archive.view},
+                 .zones = zones},
         .revision = store->revision,
         .state_hash = store->state_hash,
     };
@@ -95,6 +110,24 @@ int kv_machine_reader_open(struct kv_machine *machine,
     kv_caller_open(machine, identity, &reader->machine.caller);
     *ret_reader = reader;
     return 0;
+}
+
+static void copy_dates(const struct kv_machine_history *from, struct kv_machine_history *to)
+{
+    to->entry_unix_ms = from->entry_unix_ms;
+    to->marks = from->n_marks > 0 ? malloc(from->n_marks * sizeof *to->marks) : NULL;
+    if (to->marks) {
+        kv_history_copy_marks(from, to->marks);
+        to->n_marks = to->marks_capacity = from->n_marks;
+    } else if (from->n_marks > 0) {
+        to->entry_unix_ms = 0;
+    }
+}
+
+void kv_machine_reader_add_dates(const struct kv_machine *machine, struct kv_machine_reader *reader)
+{
+    copy_dates(&machine->store.history, &reader->machine.store.history);
+    copy_dates(&machine->store.past.archive.events, &reader->machine.store.past.archive.events);
 }
 
 void kv_machine_reader_widen(struct kv_machine_reader *reader)
@@ -139,6 +172,11 @@ void kv_machine_reader_close(struct kv_machine *machine, struct kv_machine_reade
     if (!reader) {
         return;
     }
+    kv_past_keep_lowest(&machine->store.past, reader->machine.store.past.needed_revision);
+    kv_zones_deinit(&reader->machine.store.past.zones);
+    free(reader->machine.store.history.marks);
+    free(reader->machine.store.past.archive.events.marks);
+    kv_tree_unpin(&machine->store.past.archive.index, &reader->archive);
     kv_tree_unpin(&machine->store.tree, &reader->tree);
     kv_tree_unpin(&machine->store.elements, &reader->elements);
     kv_tree_unpin(&machine->store.scores, &reader->scores);

@@ -14,6 +14,10 @@ bool kv_machine_reader_can(const Kv__Request *request);
 int kv_machine_reader_open(struct kv_machine *machine,
                            uint64_t identity,
                            struct kv_machine_reader **ret_reader) KV_MUST_CHECK;
+/* Core thread, directly after the opening: copies the dates that KeyHistory tells. Without memory
+ * they are unknown. */
+void kv_machine_reader_add_dates(const struct kv_machine *machine,
+                                 struct kv_machine_reader *reader);
 /* Raises its limits to KV_WHOLE_ELEMENTS_MAX and KV_WHOLE_BYTES_MAX, before the first read. */
 void kv_machine_reader_widen(struct kv_machine_reader *reader);
 /* Lets its reads take so many bytes, if that is more than their allowance. Also while one has

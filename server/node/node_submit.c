@@ -68,6 +68,11 @@ static int admit(struct kv_node *node, struct kv_op *op)
         kv_node_fail(node, op, KV_INVALID, "cache_use is for the nodes alone: read the keys");
         return KV_INVALID;
     }
+    if (op->request->command_case == KV__REQUEST__COMMAND_HISTORY_HOLD && !op->remote &&
+        op != &node->cache_report.op) {
+        kv_node_fail(node, op, KV_INVALID, "history_hold is for the nodes alone: watch the keys");
+        return KV_INVALID;
+    }
     if (op->request->command_case == KV__REQUEST__COMMAND_RESTORED) {
         kv_node_fail(node, op, KV_INVALID, "restored is for `kvd restore` alone");
         return KV_INVALID;

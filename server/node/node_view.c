@@ -28,6 +28,9 @@ int kv_node_reader_open(struct kv_node *node,
         return 0;
     }
     status = kv_machine_reader_open(node->machine, op->request->identity, ret_reader);
+    if (status == 0 && op->request->command_case == KV__REQUEST__COMMAND_KEY_HISTORY) {
+        kv_machine_reader_add_dates(node->machine, *ret_reader);
+    }
     node->n_views += status == 0;
     return status;
 }

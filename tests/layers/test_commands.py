@@ -10,7 +10,7 @@ import pytest
 
 ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).parents[2]))
 ROW = re.compile(r"^    X\((\w+), (\w+), (\w+), ", re.M)
-# libkv opens and renews sessions by itself; nodes and `kvd restore` write the last three.
+# libkv opens and renews sessions by itself; nodes and `kvd restore` write the last four.
 OF_LIBKV = {
     "session_open",
     "session_renew",
@@ -18,6 +18,7 @@ OF_LIBKV = {
     "session_cancel",
     "session_park",
     "cache_use",
+    "history_hold",
     "restored",
 }
 # Only clients of Redis know databases.

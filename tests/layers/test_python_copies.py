@@ -16,6 +16,7 @@ NOT_FOR_PROGRAMS = {
     "restored": "nodes alone send it",
     "session_park": "nodes alone send it",
     "cache_use": "nodes alone send it",
+    "history_hold": "nodes alone send it",
     "database_swap": "only clients of Redis know databases",
     "member_add": "kvd --join sends it, with the nonce of its directory",
     "backup": "kvctl snapshot",

@@ -406,8 +406,9 @@ bool kv_machine_answer(struct kv_machine *machine,
     start_command(machine, cls);
     kv_answer_init(&answer);
     machine->store.cache.read_scope = kv_cache_read_scope(machine, request);
-    machine->store.writer =
-        request->by_redis && kv_machine_version(machine) >= 11 ? KV_WRITER_REDIS : KV_WRITER_OTHER;
+    machine->store.writer = request->by_redis && kv_machine_version(machine) >= 11 ? KV_WRITER_REDIS
+                            : request->is_short                                    ? KV_WRITER_SHORT
+                                                : KV_WRITER_OTHER;
     machine->store.counts_lookups = machine->reading;
     machine->is_in_command = true;
     status = run(machine, request, cls, &answer);

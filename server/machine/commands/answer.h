@@ -53,6 +53,7 @@ struct kv_answer {
         Kv__SessionOpenResult session_open;
         Kv__KeyHistoryResult key_history;
         Kv__DigestResult digest;
+        Kv__RevisionAtResult revision_at;
         Kv__TtlResult ttl;
         Kv__LeaseResult lease;
         Kv__LeaseKeepAliveResult lease_keep_alive;

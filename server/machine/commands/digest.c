@@ -1,5 +1,6 @@
 /* The digest of a range: the sum of the hashes of its keys at a revision. */
 #include "server/machine/commands/command.h"
+#include "server/machine/commands/past.h"
 #include "server/machine/commands/tally.h"
 
 int kv_validate_digest(const Kv__Request *request,
@@ -21,13 +22,11 @@ int kv_run_digest(struct kv_machine *machine, const Kv__Request *request, struct
         .with_hash = true,
     };
     struct kv_tally tally;
-    int status = kv_store_check_revision(store, command->at_revision, &answer->refusal);
+    int status;
 
-    if (status != 0) {
-        return status;
-    }
     kv_bounds_of(command->range, &bounds);
-    status = kv_tally_keys(store, &query, &answer->refusal, &tally);
+    status = kv_check_bounds_at(machine, &bounds, command->at_revision, answer);
+    status = status ? status : kv_tally_keys(store, &query, &answer->refusal, &tally);
     if (status != 0) {
         return status;
     }

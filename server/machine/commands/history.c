@@ -1,10 +1,45 @@
-/* Commands on history: compaction, and the versions of a key. */
+/* Commands on history: compaction, holds, dates, and the versions of a key. */
 #include "server/machine/commands/command.h"
+#include "server/machine/commands/past.h"
+#include "server/machine/state/retention.h"
 
 #include <inttypes.h>
 
 /* Bytes of a version on the wire besides key and value, at most. */
 enum { VERSION_OVERHEAD_BYTES = 80 };
+
+int kv_check_keys_at(struct kv_machine *machine,
+                     const ProtobufCBinaryData *keys,
+                     size_t n_keys,
+                     int64_t revision,
+                     struct kv_answer *answer)
+{
+    struct kv_store *store = &machine->store;
+    int64_t floor = kv_store_long_oldest(store);
+
+    if (revision <= 0 || revision > store->revision) {
+        return kv_store_check_revision(store, revision, &answer->refusal);
+    }
+    for (size_t i = 0; i < n_keys; i++) {
+        const struct kv_key_span span = kv_span_of_key(kv_slice_of_proto(keys[i]));
+        const int64_t own = kv_past_floor(store, &span);
+
+        floor = own > floor ? own : floor;
+        kv_past_need(store, &span, revision);
+    }
+    return revision < floor ? kv_store_refuse_compacted(store, revision, floor, &answer->refusal)
+                            : 0;
+}
+
+int kv_check_bounds_at(struct kv_machine *machine,
+                       const struct kv_bounds *bounds,
+                       int64_t revision,
+                       struct kv_answer *answer)
+{
+    const struct kv_key_span span = kv_span_of_bounds(bounds);
+
+    return kv_past_check(&machine->store, &span, revision, &answer->refusal);
+}
 
 int kv_validate_compact(const Kv__Request *request,
                         const struct kv_machine_settings *settings,
@@ -47,7 +82,7 @@ int kv_validate_key_history(const Kv__Request *request,
 int kv_run_compact(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
 {
     const int64_t revision = request->compact->revision;
-    const int64_t previous = machine->store.history.oldest_revision;
+    const int64_t previous = kv_store_long_oldest(&machine->store);
 
     if (request->compact->raises) {
         kv_machine_raise_revision(machine, revision);
@@ -60,17 +95,81 @@ int kv_run_compact(struct kv_machine *machine, const Kv__Request *request, struc
                             revision,
                             machine->store.revision);
     }
-    kv_history_compact(&machine->store.history,
-                       revision,
-                       kv_machine_keeps_oldest_events(machine) && !request->compact->with_events);
-    kv_deletions_forget_before(&machine->store.deletions,
-                               revision + (request->compact->with_events != 0));
+    if (request->compact->short_only) {
+        kv_retention_cut_short(machine, revision);
+    } else {
+        kv_past_compact(&machine->store,
+                        revision,
+                        kv_machine_keeps_oldest_events(machine) && !request->compact->with_events);
+        kv_deletions_forget_before(&machine->store.deletions,
+                                   revision + (request->compact->with_events != 0));
+    }
     kv__compact_result__init(&answer->result.compact);
     answer->result.compact.oldest_revision = machine->store.history.oldest_revision;
     if (kv_machine_version(machine) >= 10 && previous > KV_REVISION_FIRST) {
         answer->result.compact.previous = previous;
     }
     KV_ANSWER(answer, COMPACT, compact, compact);
+    return 0;
+}
+
+KV_VALIDATE_NOTHING(history_hold)
+
+int kv_run_history_hold(struct kv_machine *machine,
+                        const Kv__Request *request,
+                        struct kv_answer *answer)
+{
+    struct kv_store *store = &machine->store;
+
+    (void)answer;
+    if (request->history_hold->revision <= store->revision) {
+        kv_holds_add(&store->past.holds,
+                     request->history_hold->revision,
+                     machine->cluster_time_ms,
+                     store->history.base_revision);
+    }
+    return 0;
+}
+
+int kv_validate_revision_at(const Kv__Request *request,
+                            const struct kv_machine_settings *settings,
+                            struct kv_error *ret_error)
+{
+    const Kv__RevisionAt *command = request->revision_at;
+
+    (void)settings;
+    if (command->unix_ms < 0 || (command->unix_ms != 0 && command->ago_ms != 0)) {
+        return kv_error_set(ret_error, KV_INVALID, "give either unix_ms, above 0, or ago_ms");
+    }
+    return 0;
+}
+
+int kv_run_revision_at(struct kv_machine *machine,
+                       const Kv__Request *request,
+                       struct kv_answer *answer)
+{
+    const Kv__RevisionAt *command = request->revision_at;
+    const uint64_t now_ms = machine->settings.epoch_ms + (uint64_t)kv_present_ms(machine);
+    const int64_t unix_ms = command->unix_ms != 0      ? command->unix_ms
+                            : command->ago_ms < now_ms ? (int64_t)(now_ms - command->ago_ms)
+                                                       : 0;
+    struct kv_history_mark mark;
+
+    if (!kv_past_revision_at(&machine->store, unix_ms, &mark)) {
+        const int64_t first_ms = mark.unix_ms ? mark.unix_ms : machine->store.past.undated_until_ms;
+
+        answer->refusal.hint.oldest_revision = mark.revision;
+        return kv_error_set(&answer->refusal.error,
+                            KV_COMPACTED,
+                            "the history with dates begins %" PRId64
+                            " s after that time; the oldest revision is %" PRId64,
+                            (first_ms - unix_ms + 999) / 1000,
+                            mark.revision);
+    }
+    kv__revision_at_result__init(&answer->result.revision_at);
+    answer->result.revision_at.revision = mark.revision;
+    answer->result.revision_at.unix_ms = mark.unix_ms;
+    KV_ANSWER(answer, REVISION_AT, revision_at, revision_at);
     return 0;
 }
 
@@ -100,16 +199,16 @@ static size_t kept_versions(const struct kv_machine *machine, const Kv__KeyHisto
 }
 
 /* Gathers the versions into machine->records, newest first: of each revision the one that it left.
- * Looks at no `older` of what was there at the oldest revision (M11). Behind the last of those that
+ * Looks at no `older` of what was there at the key's floor (M11). Behind the last of those that
  * are kept it begins again at the first. */
 static int gather_versions(struct kv_machine *machine,
                            const Kv__KeyHistory *command,
+                           int64_t floor,
                            struct kv_answer *answer,
                            size_t *ret_n)
 {
     const int64_t from = command->from_revision;
     const int64_t to = command->to_revision ? command->to_revision : INT64_MAX;
-    const int64_t oldest = machine->store.history.oldest_revision;
     const size_t kept = kept_versions(machine, command);
     const struct kv_record *record =
         kv_tree_find(&machine->store.tree, kv_slice_of_proto(command->key));
@@ -120,8 +219,8 @@ static int gather_versions(struct kv_machine *machine,
     int status = 0;
 
     /* Whether what is dead is still there must decide nothing (M10). */
-    while (record && !kv_store_is_dead(&machine->store, record) && record->mod_revision >= from &&
-           !is_enough(machine, command, *ret_n, bytes)) {
+    while (record && !(record->tombstone && record->mod_revision <= floor) &&
+           record->mod_revision >= from && !is_enough(machine, command, *ret_n, bytes)) {
         /* A read passes over newer ones as it does on its way to a record of the past. */
         const bool is_passed = machine->reading && (record->mod_revision > to || *ret_n >= kept);
 
@@ -143,12 +242,14 @@ static int gather_versions(struct kv_machine *machine,
             record = kv_copies_keep(copies, record, &passed);
         }
         newer = record->mod_revision;
-        record = record->mod_revision > oldest ? kv_record_older(record, copies) : NULL;
+        record =
+            record->mod_revision > floor ? kv_past_older(&machine->store, record, floor) : NULL;
     }
     return status;
 }
 
-static Kv__KeyVersion *new_version(struct kv_machine *machine, const struct kv_record *record)
+static Kv__KeyVersion *
+new_version(struct kv_machine *machine, const struct kv_record *record, int64_t floor)
 {
     struct kv_slice key = kv_record_key(record);
     Kv__KeyVersion *version = kv_reply_alloc(machine, sizeof *version);
@@ -156,6 +257,9 @@ static Kv__KeyVersion *new_version(struct kv_machine *machine, const struct kv_r
     kv__key_version__init(version);
     version->kv = kv_reply_alloc(machine, sizeof *version->kv);
     version->deleted = record->tombstone;
+    if (record->mod_revision > floor) {
+        version->unix_ms = kv_past_date_of(&machine->store, record->mod_revision);
+    }
     if (!record->tombstone) {
         kv_answer_key_value(machine, version->kv, record, false);
         return version;
@@ -175,14 +279,16 @@ int kv_run_key_history(struct kv_machine *machine,
     const size_t kept = kept_versions(machine, command);
     Kv__KeyHistoryResult *result = &answer->result.key_history;
     uint64_t room = kv_reply_room(machine);
+    const struct kv_key_span span = kv_span_of_key(kv_slice_of_proto(command->key));
+    const int64_t floor = kv_past_floor(&machine->store, &span);
     size_t n = 0;
-    int status = kv_store_check_revision(&machine->store, command->from_revision, &answer->refusal);
+    int status = kv_past_check(&machine->store, &span, command->from_revision, &answer->refusal);
 
     if (status == 0) {
-        status = kv_store_check_revision(&machine->store, command->to_revision, &answer->refusal);
+        status = kv_past_check(&machine->store, &span, command->to_revision, &answer->refusal);
     }
     if (status == 0) {
-        status = gather_versions(machine, command, answer, &n);
+        status = gather_versions(machine, command, floor, answer, &n);
     }
     if (status != 0) {
         return status;
@@ -197,7 +303,7 @@ int kv_run_key_history(struct kv_machine *machine,
         if (i == limit || (i > 0 && cost > room)) {
             result->more = true;
         } else {
-            result->versions[result->n_versions++] = new_version(machine, record);
+            result->versions[result->n_versions++] = new_version(machine, record, floor);
             room -= cost < room ? cost : room;
         }
     }

@@ -5,6 +5,7 @@
 #include "common/assert.h"
 #include "common/fiber.h"
 #include "server/machine/commands/order.h"
+#include "server/machine/commands/past.h"
 #include "server/machine/commands/shards/slots.h"
 #include "server/machine/commands/tally.h"
 
@@ -354,6 +355,19 @@ static void fill_result(struct kv_machine *machine,
     }
 }
 
+/* The client may ask for the next page at this revision. */
+static void note_next_page(struct kv_machine *machine,
+                           const struct query *query,
+                           const struct found *found,
+                           int64_t revision)
+{
+    if (found->more) {
+        const struct kv_key_span span = kv_span_of_bounds(query->bounds);
+
+        kv_past_need(&machine->store, &span, revision);
+    }
+}
+
 /* Returns whether neither a filter nor a cursor leaves out keys of the range. */
 static bool wants_all(const struct query *query)
 {
@@ -445,17 +459,19 @@ answer_range(struct kv_machine *machine, const Kv__Range *range, struct kv_answe
     };
     struct found found = {0};
     uint64_t total = 0;
-    int status = kv_store_check_revision(&machine->store, range->at_revision, &answer->refusal);
+    int status;
 
+    kv_bounds_of(range->range, &bounds);
+    status = kv_check_bounds_at(machine, &bounds, range->at_revision, answer);
     if (status != 0) {
         return status;
     }
-    kv_bounds_of(range->range, &bounds);
     query.filter = kv_slot_filter_of(&machine->store, range->range, query.revision);
     status = find(machine, &query, answer, &found, &total);
     if (status != 0) {
         return status;
     }
+    note_next_page(machine, &query, &found, revision);
     fill_result(machine, &query, &found, revision, &answer->result.range);
     answer->result.range.total = range->with_total ? total : 0;
     return 0;
@@ -504,15 +520,16 @@ static void move_stream(struct kv_range_stream *stream, const struct found *foun
 
 /* Checks the slots before each piece, and fixes the revision once. */
 static int start_stream(struct kv_machine *machine,
-                        const Kv__Range *range,
+                        const struct query *query,
                         struct kv_range_stream *stream,
                         struct kv_answer *answer)
 {
+    const Kv__Range *range = query->range;
     const struct kv_need need = {.kind = KV_NEED_KEYS, .range = range->range};
     const int64_t revision = stream->started ? stream->revision : range->at_revision;
     int status = kv_slots_judge_need(kv_machine_shard_table(machine), &need, &answer->refusal);
 
-    status = status ? status : kv_store_check_revision(&machine->store, revision, &answer->refusal);
+    status = status ? status : kv_check_bounds_at(machine, query->bounds, revision, answer);
     if (status == 0 && !stream->started) {
         stream->started = true;
         stream->revision = range->at_revision ? range->at_revision : machine->store.revision;
@@ -541,8 +558,10 @@ int kv_machine_range_piece(struct kv_machine *machine,
                               stream->max_visits ? stream->max_visits : kv_page_elements(machine)};
     Kv__RangeResult result;
     struct found found;
-    int status = start_stream(machine, range, stream, &answer);
+    int status;
 
+    kv_bounds_of(range->range, &bounds);
+    status = start_stream(machine, &query, stream, &answer);
     if (status != 0) {
         if (ret_error) {
             *ret_error = answer.refusal.error;
@@ -553,7 +572,6 @@ int kv_machine_range_piece(struct kv_machine *machine,
     query.has_position = stream->position_size > 0;
     query.position = kv_slice_of(stream->position, stream->position_size);
     query.max_keys = range->limit ? range->limit - stream->returned : UINT64_MAX;
-    kv_bounds_of(range->range, &bounds);
     query.filter = kv_slot_filter_of(&machine->store, range->range, query.revision);
     /* Frees the records and paged strings that the former piece has copied. */
     kv_store_start_command(&machine->store, UINT64_MAX);
@@ -563,6 +581,7 @@ int kv_machine_range_piece(struct kv_machine *machine,
     query.readable = range->permitted_only ? kv_caller_readable(&machine->caller) : NULL;
     found = collect(machine, &query);
     kv_caller_close(&machine->caller);
+    note_next_page(machine, &query, &found, stream->revision);
     fill_result(machine, &query, &found, stream->revision, &result);
     move_stream(stream, &found);
     /* Stopped by the limit: then nothing more follows, whatever lies behind. */

@@ -147,15 +147,22 @@ int kv_tally_keys(struct kv_store *store,
                   struct kv_tally *ret_tally)
 {
     struct run run = {.store = store, .query = query, .refusal = refusal};
-    struct kv_history_reader events = {0};
+    struct kv_history_reader events = {0}, archived = {0};
+    const int64_t base = store->history.base_revision;
+    const bool is_archived = query->revision != 0 && query->revision < base;
     uint64_t n_present = 0, events_work;
     int status = count_present(&run, &n_present);
-    const bool knows_present = !query->with_hash || n_present == kv_tree_count(&store->tree);
+    /* Archived events have no value to hash. */
+    const bool knows_present =
+        !query->with_hash || (n_present == kv_tree_count(&store->tree) && !is_archived);
 
     if (query->revision != 0) {
-        kv_history_read_after(&store->history, query->revision, &events);
+        kv_history_read_after(&store->history, is_archived ? base : query->revision, &events);
     }
-    events_work = events.left / (query->with_hash ? 1 : ELEMENT_EVENTS);
+    if (is_archived) {
+        kv_history_read_after(&store->past.archive.events, query->revision, &archived);
+    }
+    events_work = (events.left + archived.left) / (query->with_hash ? 1 : ELEMENT_EVENTS);
     /* The walk also meets deleted keys, whose number is not known before. */
     run.visits_left = !knows_present ? UINT64_MAX : n_present < events_work ? events_work : 0;
     for (size_t i = 0; i < count_parts(query) && status == 0 && run.visits_left > 0; i++) {
@@ -167,6 +174,7 @@ int kv_tally_keys(struct kv_store *store,
         run.tally = (struct kv_tally){n_present, query->with_hash ? store->state_hash : 0};
         status = events_work > 0 ? kv_store_work(store, events_work, refusal) : 0;
         status = status ? status : subtract_events(&run, &events);
+        status = status ? status : subtract_events(&run, &archived);
     }
     if (status == 0) {
         *ret_tally = run.tally;

@@ -185,7 +185,7 @@ compare_lists(struct kv_event_builder *builder, const struct parts *old, const s
 static void add_stream_change(struct kv_event_builder *builder, const struct kv_record *record)
 {
     struct kv_machine *machine = builder->machine;
-    const bool was_there = kv_event_before(builder->machine, record) != NULL;
+    const bool was_there = kv_event_before(machine, record, builder->is_archived) != NULL;
     struct kv_streams_id id;
 
     if (kv_element_name(record).data[0] != KV_STREAMS_ENTRY || (record->tombstone && !was_there)) {
@@ -204,7 +204,7 @@ static void add_stream_change(struct kv_event_builder *builder, const struct kv_
 static void add_change(struct kv_event_builder *builder, const struct kv_record *record)
 {
     const bool is_list = record->type == KV_MACHINE_TYPE_LIST;
-    const struct kv_record *was = kv_event_before(builder->machine, record);
+    const struct kv_record *was = kv_event_before(builder->machine, record, builder->is_archived);
     const struct kv_slice value = kv_record_value(record);
     struct kv_element element = {.name = kv_element_name(record),
                                  .value = value,
@@ -252,7 +252,8 @@ static struct walk begin_walk(struct kv_machine *machine,
     struct walk walk = {.offset = from};
 
     if (event->sequence - first > machine->store.elements_direct) {
-        walk.index = kv_elements_index_of(&machine->store, first, event->revision);
+        walk.index = kv_elements_index_of(
+            &machine->store, kv_event_log(machine, event->is_archived), first, event->revision);
         walk.offset = kv_elements_index_begin(walk.index, kv_record_large(event->record).id, from);
     }
     return walk;
@@ -269,20 +270,30 @@ static bool add_large(struct kv_event_builder *builder,
                       const struct kv_machine_event *event,
                       struct kv_event_room *room)
 {
-    const struct kv_machine_history *history = &builder->machine->store.history;
+    struct kv_machine *machine = builder->machine;
+    const struct kv_machine_history *history = kv_event_log(machine, event->is_archived);
     const uint64_t id = kv_record_large(event->record).id;
     const uint64_t first = kv_history_find(history, event->revision);
     const uint64_t end = event->sequence - first;
-    struct walk walk = begin_walk(builder->machine, event, first, room->elements);
+    /* room->elements also counts the short events, which the archive lacks. */
+    const uint64_t from =
+        event->is_archived
+            ? kv_archive_find(&machine->store.past.archive, event->revision, room->elements) - first
+            : room->elements;
+    struct walk walk = begin_walk(machine, event, first, from);
 
     for (uint64_t n = 0; walk.offset < end; walk_on(&walk), n++) {
-        const struct kv_record *record = kv_history_at(history, first + walk.offset);
+        struct kv_record *logged = kv_history_peek(history, first + walk.offset);
+        const struct kv_record *record = NULL;
 
         if (n == room->records || (builder->bytes > 0 && builder->bytes >= room->bytes)) {
-            room->elements = walk.offset;
+            room->elements = event->is_archived ? kv_archived_offset(logged) : walk.offset;
             return false;
         }
-        if (record->is_element && !record->superseded && kv_get_u64_be(record->bytes) == id) {
+        if (logged->is_element && !logged->superseded && kv_get_u64_be(logged->bytes) == id) {
+            record = kv_event_resolve(machine, logged, event->is_archived);
+        }
+        if (record) {
             (record->type == KV_MACHINE_TYPE_STREAM ? add_stream_change : add_change)(builder,
                                                                                       record);
         }

@@ -5,6 +5,7 @@
 #include "proto/bytes.h"
 #include "proto/wire.h"
 #include "server/machine/events/internal.h"
+#include "server/machine/state/retention.h"
 #include "server/machine/store/shards/filter.h"
 
 #include <string.h>
@@ -48,22 +49,50 @@ void kv_event_query_of(const Kv__Watch *watch,
     ret_query->types = ret_query->types ? ret_query->types : UINT16_MAX;
 }
 
-const struct kv_record *kv_event_before(struct kv_machine *machine, const struct kv_record *record)
+const struct kv_record *
+kv_event_resolve(struct kv_machine *machine, struct kv_record *event, bool is_archived)
 {
-    return kv_record_at(record, record->mod_revision - 1, &machine->store.copies);
+    struct kv_store *store = &machine->store;
+    const struct kv_tree *tree = event->is_element ? &store->elements : &store->tree;
+    const struct kv_record *next;
+
+    if (!is_archived || event->tombstone) {
+        return kv_history_resolve(tree, event);
+    }
+    next = kv_archive_next(&store->past.archive, event, event->mod_revision);
+    return next ? next->older
+                : kv_record_at(kv_tree_find(tree, kv_record_key(event)),
+                               store->history.base_revision,
+                               &store->copies);
+}
+
+const struct kv_record *
+kv_event_before(struct kv_machine *machine, const struct kv_record *record, bool is_archived)
+{
+    const struct kv_record *first;
+
+    if (!is_archived) {
+        return kv_record_at(record, record->mod_revision - 1, &machine->store.copies);
+    }
+    first = kv_archive_next(&machine->store.past.archive, record, record->mod_revision - 1);
+    return first ? first->older : NULL;
 }
 
 /* False: the record is no event. */
 static bool make_event(struct kv_machine *machine,
-                       struct kv_record *record,
+                       struct kv_record *logged,
                        uint64_t sequence,
+                       bool is_archived,
                        struct kv_machine_event *ret_event)
 {
-    if (record->is_element || record->superseded) {
+    const struct kv_record *record = logged->is_element || logged->superseded
+                                         ? NULL
+                                         : kv_event_resolve(machine, logged, is_archived);
+
+    if (!record) {
         return false;
     }
-    record = kv_history_resolve(&machine->store.tree, record);
-    ret_event->before = kv_event_before(machine, record);
+    ret_event->before = kv_event_before(machine, record, is_archived);
     if (record->tombstone && !ret_event->before) {
         return false;
     }
@@ -71,6 +100,7 @@ static bool make_event(struct kv_machine *machine,
     ret_event->key = kv_record_key(record);
     ret_event->record = record;
     ret_event->sequence = sequence;
+    ret_event->is_archived = is_archived;
     ret_event->shards = machine->store.shards;
     ret_event->type = record->tombstone ? ret_event->before->type : record->type;
     ret_event->kind = !record->tombstone ? KV__EVENT_KIND__EVENT_PUT
@@ -111,7 +141,7 @@ void kv_machine_each_event(struct kv_machine *machine,
         const size_t mark = kv_copies_mark(&machine->store.copies);
 
         kv_fiber_step();
-        if (make_event(machine, kv_history_peek(&machine->store.history, at), at, &event)) {
+        if (make_event(machine, kv_history_peek(&machine->store.history, at), at, false, &event)) {
             fn(arg, &event);
         }
         kv_copies_rewind(&machine->store.copies, mark);
@@ -159,7 +189,7 @@ bool kv_event_pack(struct kv_machine *machine,
                    struct kv_event_room *room,
                    struct kv_buf *buf)
 {
-    struct kv_event_builder builder = {.machine = machine};
+    struct kv_event_builder builder = {.machine = machine, .is_archived = event->is_archived};
     bool is_whole = true;
 
     kv_arena_reset(&machine->store.arena);
@@ -214,20 +244,25 @@ static bool add_event(struct kv_machine *machine,
     return true;
 }
 
-/* Looks at one record. False: the piece ends before it, or within. */
+/* Looks at one record of a log. False: the piece ends before it, or within. */
 static bool read_record(struct kv_machine *machine,
                         uint64_t at,
+                        bool is_archived,
                         const struct kv_event_query *query,
                         struct kv_event_position *position,
                         struct kv_event_piece *piece,
                         struct kv_buf *buf)
 {
-    struct kv_record *record = kv_history_peek(&machine->store.history, at);
+    struct kv_record *record = kv_history_peek(kv_event_log(machine, is_archived), at);
     struct kv_machine_event event;
     bool is_whole = true;
 
-    if (is_inside(kv_record_key(record), query) && make_event(machine, record, at, &event) &&
-        kv_event_passes(&event, query) &&
+    /* A position also counts the short events, which other nodes may still have. */
+    if (is_archived) {
+        position->records = kv_archived_offset(record);
+    }
+    if (is_inside(kv_record_key(record), query) &&
+        make_event(machine, record, at, is_archived, &event) && kv_event_passes(&event, query) &&
         (!add_event(machine, &event, query, position, piece, buf, &is_whole) || !is_whole)) {
         return false;
     }
@@ -241,17 +276,29 @@ void kv_machine_read_events(struct kv_machine *machine,
                             struct kv_event_piece *piece,
                             struct kv_buf *buf)
 {
-    const struct kv_machine_history *history = &machine->store.history;
-    const uint64_t end = kv_history_end_sequence(history);
-    uint64_t at = kv_history_find(history, position->revision) + position->records;
+    const struct kv_store *store = &machine->store;
+    const struct kv_key_span span = kv_event_query_span(query);
+    bool is_archived = position->revision <= store->history.base_revision &&
+                       kv_archive_is_used(&store->past.archive);
+    uint64_t at = is_archived
+                      ? kv_archive_find(&store->past.archive, position->revision, position->records)
+                      : kv_history_find(&store->history, position->revision) + position->records;
     uint64_t looked = 0;
 
-    KV_ASSERT(position->revision >= kv_history_oldest_start(history));
+    KV_ASSERT(position->revision >= kv_machine_floor_of(machine, &span).start_revision);
     piece->n_events = 0;
     piece->more = false;
-    for (; at < end; at++) {
-        const int64_t revision = kv_history_revision_at(history, at);
+    for (;; at++) {
+        int64_t revision;
 
+        if (is_archived && at == kv_history_end_sequence(&store->past.archive.events)) {
+            is_archived = false;
+            at = kv_history_find(&store->history, store->history.base_revision + 1);
+        }
+        if (!is_archived && at >= kv_history_end_sequence(&store->history)) {
+            break;
+        }
+        revision = kv_history_revision_at(kv_event_log(machine, is_archived), at);
         kv_copies_reset(&machine->store.copies);
         if (revision > piece->to_revision) {
             break; /* unreached: callers read to the present revision */
@@ -260,7 +307,7 @@ void kv_machine_read_events(struct kv_machine *machine,
             *position = (struct kv_event_position){.revision = revision};
         }
         if (looked++ == piece->max_records ||
-            !read_record(machine, at, query, position, piece, buf)) {
+            !read_record(machine, at, is_archived, query, position, piece, buf)) {
             piece->more = true;
             break;
         }
@@ -304,7 +351,8 @@ static bool walk_gap(const struct kv_store *store,
                      int64_t revision,
                      struct gap *gap)
 {
-    const int64_t base = store->history.base_revision;
+    const struct kv_key_span span = kv_event_query_span(query);
+    const int64_t base = store->history.base_revision, own_base = kv_past_base(store, &span);
     const struct kv_record *record;
     struct kv_tree_cursor cursor;
     uint64_t looked = 0;
@@ -312,7 +360,11 @@ static bool walk_gap(const struct kv_store *store,
     kv_tree_seek(&store->tree, query->start, &cursor);
     for (; (record = kv_tree_cursor_get(&cursor)) && is_inside(kv_record_key(record), query);
          kv_tree_next(&cursor)) {
+        const struct kv_record *archived =
+            own_base < base ? kv_archive_next(&store->past.archive, record, own_base) : NULL;
+
         looked++;
+        record = archived ? archived->older : record;
         while (looked <= KV_GAP_RECORDS_MAX && record && record->mod_revision > base) {
             record = kv_record_step_back(record, base, store->tree.copies, &looked);
         }

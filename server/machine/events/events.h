@@ -10,6 +10,7 @@
 #include "common/bytes.h"
 #include "common/limits.h"
 #include "proto/kv.pb-c.h"
+#include "server/machine/store/past/zones.h"
 
 struct kv_machine;
 struct kv_record;
@@ -35,6 +36,11 @@ void kv_event_query_of(const Kv__Watch *watch,
                        uint8_t memory[KV_EVENT_QUERY_MEMORY_BYTES],
                        struct kv_event_query *ret_query);
 
+static inline struct kv_key_span kv_event_query_span(const struct kv_event_query *query)
+{
+    return (struct kv_key_span){query->start, query->end, query->has_end, query->is_key};
+}
+
 struct kv_machine_event {
     int64_t revision;
     struct kv_slice key;
@@ -42,7 +48,8 @@ struct kv_machine_event {
     uint8_t type;                   /* after the change, or before a deletion */
     const struct kv_record *record; /* what the revision left */
     const struct kv_record *before; /* what was there before it; NULL: nothing */
-    uint64_t sequence;              /* of the record in history */
+    uint64_t sequence;              /* of the record in history ... */
+    bool is_archived;               /* ... or in its archive */
     const struct kv_shards *shards;
 };
 bool kv_event_passes(const struct kv_machine_event *event, const struct kv_event_query *query);
@@ -84,7 +91,8 @@ struct kv_event_piece {
     bool more;           /* it stopped before to_revision's end */
     bool more_fragments; /* within a revision of which some are given */
 };
-/* Appends events to buf, from position on, which is kv_machine_oldest_start_revision() or later. */
+/* Appends events to buf, from position on, which is not before the query's start revision
+ * (kv_machine_floor_of()). */
 void kv_machine_read_events(struct kv_machine *machine,
                             const struct kv_event_query *query,
                             struct kv_event_position *position,
@@ -93,10 +101,10 @@ void kv_machine_read_events(struct kv_machine *machine,
 
 /* False if a client has compacted the revision, or it is from before a restore or version 11. */
 bool kv_machine_may_read_gap(const struct kv_machine *machine, int64_t revision);
-/* Reads the gap from a revision that history has dropped by its limits, to the oldest start. False:
- * the query's events in the gap are not known. They are known if the range did not change, except
- * for one put at the revision itself: clientv3 resumes at the revision where it began. That event
- * is appended to buf. */
+/* Reads the gap from a revision that history has dropped by its limits, to the query's start.
+ * False: the query's events in the gap are not known. They are known if the range did not change,
+ * except for one put at the revision itself: clientv3 resumes at the revision where it began. That
+ * event is appended to buf. */
 bool kv_machine_read_gap(struct kv_machine *machine,
                          const struct kv_event_query *query,
                          int64_t revision,

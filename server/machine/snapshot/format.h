@@ -8,9 +8,17 @@
  *            applied index, last number of a collection. The value is u64 base revision, the one
  *            before the oldest (machine version 10); without a value the base is the oldest
  *   SETTING  one for each: u64 value; the key is its name; of a text u64 size, and the value
- *   MARKS    history can end at these: n times u64 revision, u64 time, ascending
+ *   MARKS    history can end at these: n times u64 revision, u64 time, ascending. With the type
+ *            DATED (machine version 12) each also has u64 Unix time
  *   DELETIONS one (machine version 11): u64 first revision; the value has the cells of
  *            store/deletions.h
+ *   PAST     one (machine version 12): u64 Unix times of marks without a date and of the oldest
+ *            revision; oldest revision of the archive (0: unused), its base revision and Unix time.
+ *            The value has u64 end and revision of each slot of holds
+ *   ZONE     one for each, ascending: u64 revision; the key is its start, the type OPEN or 0. If
+ *            there is none, the loader makes the zones of the keys
+ *   ARCHIVE_MARKS
+ *            as MARKS, of the archive
  *   SESSIONS one when a session was ever opened: u64 last id given, number of sessions, their bytes
  *   SESSION  one for each, by ascending id: sessions_snapshot.c
  *   WAITERS  one when a pop ever waited: u64 last number given, number of those that wait
@@ -36,18 +44,22 @@
  *            was dropped; the key is its name
  *   MESSAGE  one for each, in the order of their publication: u64 revision, number in it, cluster
  *            time; key is the topic, value the payload
+ *   DROPPED  one for each large collection that an archived event has ended: u64 number; type
  *   BASE     a live key as of the base revision, by ascending key: u64 mod revision, create
  *            revision, version; type. From machine version 11 on, a key that was not live then may
  *            stand here with its first version since, so that it loads in bulk. Then create
  *            revision and version are 0, unless there is a MOVES item
- *   ELEMENT  an element of those of them that are large collections, by ascending key: u64 mod
- *            revision; type of the collection
+ *   ELEMENT  an element of those of them that are large collections, or of a DROPPED one, by
+ *            ascending key: u64 mod revision; type of the collection
+ *   ARCHIVED one for each event of the archive, in its order: u64 revision, offset, enum
+ *            kv_archived_flag; then u64 mod revision (0: none), create revision and version of what
+ *            it replaced. Type, value and life are those of that version
  *   CHANGE, ELEMENT_CHANGE
  *            what came later, in the order of the event log: u64 mod revision; type. A key that was
  *            deleted has type NONE, an element that was removed has DROPS
  *   CREATED  among these, the events of such first versions: u64 revision; the value has for each
  *            u8 rise of the revision, u8 bytes that the key shares with the one before, u16 size
- *            of the rest, the rest
+ *            of the rest, the rest. With the type SHORT all these versions are short
  *   MOVED    among these, a CHANGE by a move: u64 mod revision, create revision, version
  *   EVICTED  one when a key was ever evicted (machine version 10): u64 how many were
  *   USE      one for each live key that was read after its last change, by ascending key: u64
@@ -57,7 +69,8 @@
  *
  * The life of a record is up to four u64, as they stand behind its value (record.h), and
  * a byte that tells which: 1 an expiry, 2 a lease, 4 the earliest deadline of fields, 8 flags. An
- * element has at most the first. 16 has no number: the key was written through the Redis port.
+ * element has at most the first. Two have no number. 16: the key was written through the Redis
+ * port. 32 (machine version 12): the version, element or tombstone is short.
  *
  * An element whose key has 65,535 bytes or more (machine version 11) has that number as its key
  * size, and the true size as a further fixed u64.
@@ -76,6 +89,8 @@ enum {
     KV_ITEM_HEAD_BYTES = 8,
     KV_ITEM_FIXED_BYTES_MAX = 80,
     KV_ITEM_MARK_BYTES = 16,
+    KV_ITEM_DATED_MARK_BYTES = 24,
+    KV_ITEM_HOLD_BYTES = 16,
     KV_ITEM_MARKS_MAX = 64,    /* of one item: of any snapshot of some seconds there are several */
     KV_ITEM_LEASES_MAX = 1024, /* of one item */
     KV_ITEM_LIFE_BYTES_MAX = 33,
@@ -88,6 +103,9 @@ enum kv_item_kind {
     KV_ITEM_SETTING = 2,
     KV_ITEM_MARKS = 3,
     KV_ITEM_DELETIONS = 4,
+    KV_ITEM_PAST = 5,
+    KV_ITEM_ZONE = 6,
+    KV_ITEM_ARCHIVE_MARKS = 7,
     KV_ITEM_SESSIONS = 16,
     KV_ITEM_SESSION = 17,
     KV_ITEM_WAITERS = 18,
@@ -103,8 +121,10 @@ enum kv_item_kind {
     KV_ITEM_TOPICS = 48,
     KV_ITEM_TOPIC = 49,
     KV_ITEM_MESSAGE = 50,
+    KV_ITEM_DROPPED = 63,
     KV_ITEM_BASE = 64,
     KV_ITEM_ELEMENT = 65,
+    KV_ITEM_ARCHIVED = 66,
     KV_ITEM_CHANGE = 128,
     KV_ITEM_ELEMENT_CHANGE = 129,
     KV_ITEM_CREATED = 130,
@@ -123,9 +143,26 @@ enum {
     KV_ITEM_DROPS = 0x20,    /* the large collection that was there ended; an element was removed */
 };
 
+/* The type of MARKS, ZONE and CREATED. */
+enum { KV_ITEM_DATED = 1, KV_ITEM_OPEN = 1, KV_ITEM_SHORT = 1 };
+
+/* Of an archived event, above the four bits of its type. */
+enum kv_archived_flag {
+    KV_ARCHIVED_ELEMENT = 0x10,
+    KV_ARCHIVED_TOMBSTONE = 0x20,
+    KV_ARCHIVED_DROPS = 0x40,
+    KV_ARCHIVED_EXPIRED = 0x80,
+    KV_ARCHIVED_SUPERSEDED = 0x100,
+    KV_ARCHIVED_KEPT = 0x200, /* the tombstone is the newest record of its key */
+};
+
 enum { KV_ITEM_HEAD_FIXED = 48, KV_ITEM_BASE_FIXED = 24, KV_ITEM_CHANGE_FIXED = 8 };
 enum {
     KV_ITEM_DELETIONS_FIXED = 8,
+    KV_ITEM_PAST_FIXED = 40,
+    KV_ITEM_ZONE_FIXED = 8,
+    KV_ITEM_DROPPED_FIXED = 8,
+    KV_ITEM_ARCHIVED_FIXED = 48,
     KV_ITEM_SESSIONS_FIXED = 24,
     KV_ITEM_WAITERS_FIXED = 16,
     KV_ITEM_SCRIPT_FIXED = 16,
@@ -144,6 +181,7 @@ enum {
     KV_ITEM_LIFE_FIELDS = 4,
     KV_ITEM_LIFE_FLAGS = 8,
     KV_ITEM_LIFE_BY_REDIS = 16,
+    KV_ITEM_LIFE_SHORT = 32,
 };
 
 /* What the END item says about those before it. */
@@ -165,7 +203,7 @@ _Static_assert(KV_ITEM_HEAD_BYTES + KV_ITEM_FIXED_BYTES_MAX + UINT16_MAX + KV_VA
                        KV_ITEM_LIFE_BYTES_MAX <=
                    KV_SNAPSHOT_ITEM_BYTES_MAX,
                "the largest record is an item");
-_Static_assert((size_t)KV_ITEM_MARKS_MAX *KV_ITEM_MARK_BYTES <= KV_SNAPSHOT_ITEM_BYTES_MAX,
+_Static_assert((size_t)KV_ITEM_MARKS_MAX *KV_ITEM_DATED_MARK_BYTES <= KV_SNAPSHOT_ITEM_BYTES_MAX,
                "marks are an item");
 
 #endif

@@ -51,7 +51,8 @@ void kv_machine_loader_close(struct kv_machine_loader *loader)
     }
     kv_machine_close(loader->machine);
     (void)XXH3_freeState(loader->hash);
-    free(loader->marks);
+    free(loader->marks.all);
+    free(loader->archive_marks.all);
     free(loader->expected);
     kv_sums_deinit(&loader->sums);
     free(loader);
@@ -92,6 +93,14 @@ static size_t fixed_size_of(enum kv_item_kind kind)
         return KV_ITEM_END_FIXED;
     case KV_ITEM_DELETIONS:
         return KV_ITEM_DELETIONS_FIXED;
+    case KV_ITEM_PAST:
+        return KV_ITEM_PAST_FIXED;
+    case KV_ITEM_ZONE:
+        return KV_ITEM_ZONE_FIXED;
+    case KV_ITEM_DROPPED:
+        return KV_ITEM_DROPPED_FIXED;
+    case KV_ITEM_ARCHIVED:
+        return KV_ITEM_ARCHIVED_FIXED;
     case KV_ITEM_SESSIONS:
         return KV_ITEM_SESSIONS_FIXED;
     case KV_ITEM_WAITERS:
@@ -108,6 +117,7 @@ static size_t fixed_size_of(enum kv_item_kind kind)
     case KV_ITEM_USE:
         return KV_ITEM_CACHE_FIXED;
     case KV_ITEM_MARKS:
+    case KV_ITEM_ARCHIVE_MARKS:
     case KV_ITEM_SESSION:
     case KV_ITEM_WAITER:
     case KV_ITEM_LEASES:
@@ -124,10 +134,10 @@ static size_t fixed_size_of(enum kv_item_kind kind)
 
 static bool is_known(unsigned kind)
 {
-    return (kind >= KV_ITEM_HEAD && kind <= KV_ITEM_DELETIONS) || kind == KV_ITEM_SESSIONS ||
+    return (kind >= KV_ITEM_HEAD && kind <= KV_ITEM_ARCHIVE_MARKS) || kind == KV_ITEM_SESSIONS ||
            kind == KV_ITEM_SESSION || kind == KV_ITEM_WAITERS || kind == KV_ITEM_WAITER ||
            kind == KV_ITEM_LEASES || kind == KV_ITEM_TOPICS || kind == KV_ITEM_TOPIC ||
-           kind == KV_ITEM_MESSAGE || kind == KV_ITEM_BASE || kind == KV_ITEM_ELEMENT ||
+           kind == KV_ITEM_MESSAGE || (kind >= KV_ITEM_DROPPED && kind <= KV_ITEM_ARCHIVED) ||
            kind == KV_ITEM_CHANGE || kind == KV_ITEM_ELEMENT_CHANGE || kind == KV_ITEM_EVICTED ||
            kind == KV_ITEM_USE || kind == KV_ITEM_CREATED || kind == KV_ITEM_END ||
            (kind >= KV_ITEM_SHARD && kind <= KV_ITEM_MOVES) || kind == KV_ITEM_MOVED;
@@ -145,7 +155,8 @@ static bool is_in_order(const struct kv_machine_loader *loader, enum kv_item_kin
     if (loader->kind == 0 || kind == KV_ITEM_HEAD) {
         return loader->kind == 0 && kind == KV_ITEM_HEAD;
     }
-    if ((kind == KV_ITEM_SESSIONS || kind == KV_ITEM_WAITERS || kind == KV_ITEM_TOPICS) &&
+    if ((kind == KV_ITEM_PAST || kind == KV_ITEM_SESSIONS || kind == KV_ITEM_WAITERS ||
+         kind == KV_ITEM_TOPICS) &&
         loader->kind == kind) {
         return false;
     }
@@ -337,62 +348,6 @@ static int load_setting(struct kv_machine_loader *loader,
     return 0;
 }
 
-static int reserve_marks(struct kv_machine_loader *loader, size_t n)
-{
-    struct kv_history_mark *marks;
-
-    if (n <= loader->marks_capacity) {
-        return 0;
-    }
-    marks = realloc(loader->marks, 2 * n * sizeof *marks);
-    if (!marks) {
-        return KV_NO_MEMORY;
-    }
-    loader->marks = marks;
-    loader->marks_capacity = 2 * n;
-    return 0;
-}
-
-static int
-load_marks(struct kv_machine_loader *loader, const struct kv_item *item, struct kv_error *ret_error)
-{
-    const struct kv_machine *machine = loader->machine;
-    size_t n = item->value.size / KV_ITEM_MARK_BYTES;
-    struct kv_history_mark before = {.revision = machine->store.history.oldest_revision};
-
-    if (n == 0 || item->value.size % KV_ITEM_MARK_BYTES != 0 || item->key.size > 0 ||
-        n > KV_HISTORY_MARKS_MAX - loader->read.marks) {
-        return kv_loader_refuse(
-            loader, KV_CORRUPT, ret_error, "%zu bytes of marks", item->value.size);
-    }
-    if (reserve_marks(loader, loader->read.marks + n) != 0) {
-        return kv_loader_refuse(loader, KV_NO_MEMORY, ret_error, "no memory for %zu marks", n);
-    }
-    if (loader->read.marks > 0) {
-        before = loader->marks[loader->read.marks - 1];
-    }
-    for (size_t i = 0; i < n; i++) {
-        const uint8_t *p = item->value.data + i * KV_ITEM_MARK_BYTES;
-        struct kv_history_mark mark = {.revision = (int64_t)kv_get_u64(p),
-                                       .time_ms = (int64_t)kv_get_u64(p + 8)};
-
-        if (mark.revision <= before.revision || mark.revision > machine->store.revision ||
-            mark.time_ms < before.time_ms || mark.time_ms > machine->cluster_time_ms) {
-            return kv_loader_refuse(loader,
-                                    KV_CORRUPT,
-                                    ret_error,
-                                    "a mark at revision %" PRId64 " and time %" PRId64
-                                    " behind %" PRId64 " and %" PRId64,
-                                    mark.revision,
-                                    mark.time_ms,
-                                    before.revision,
-                                    before.time_ms);
-        }
-        loader->marks[loader->read.marks++] = before = mark;
-    }
-    return 0;
-}
-
 static int load_sessions(struct kv_machine_loader *loader,
                          const struct kv_item *item,
                          struct kv_error *ret_error)
@@ -503,23 +458,6 @@ static int finish_waiters(struct kv_machine_loader *loader, struct kv_error *ret
     return 0;
 }
 
-static int load_deletions(struct kv_machine_loader *loader,
-                          const struct kv_item *item,
-                          struct kv_error *ret_error)
-{
-    struct kv_store *store = &loader->machine->store;
-    const uint64_t first = kv_item_number(item, 0);
-
-    if (store->deletions.first_revision != 0 || first == 0 ||
-        first > (uint64_t)store->revision + 1 || item->key.size > 0 ||
-        !kv_deletions_unpack(&store->deletions, item->value)) {
-        return kv_loader_refuse(
-            loader, KV_CORRUPT, ret_error, "the summary of deletions is malformed");
-    }
-    store->deletions.first_revision = (int64_t)first;
-    return 0;
-}
-
 static int
 load_end(struct kv_machine_loader *loader, const struct kv_item *item, struct kv_error *ret_error)
 {
@@ -551,9 +489,13 @@ load_item(struct kv_machine_loader *loader, const struct kv_item *item, struct k
     case KV_ITEM_SETTING:
         return load_setting(loader, item, ret_error);
     case KV_ITEM_MARKS:
-        return load_marks(loader, item, ret_error);
     case KV_ITEM_DELETIONS:
-        return load_deletions(loader, item, ret_error);
+    case KV_ITEM_PAST:
+    case KV_ITEM_ZONE:
+    case KV_ITEM_ARCHIVE_MARKS:
+    case KV_ITEM_DROPPED:
+    case KV_ITEM_ARCHIVED:
+        return kv_loader_past(loader, item, ret_error);
     case KV_ITEM_SESSIONS:
         return load_sessions(loader, item, ret_error);
     case KV_ITEM_SESSION:
@@ -725,7 +667,6 @@ int kv_machine_loader_finish(struct kv_machine_loader *loader,
 {
     struct kv_machine *machine = loader->machine;
     struct kv_snapshot_totals *is = &loader->read;
-    int64_t last;
     int status;
 
     KV_ASSERT(!loader->failed && machine);
@@ -733,17 +674,6 @@ int kv_machine_loader_finish(struct kv_machine_loader *loader,
         return kv_loader_refuse(loader, KV_CORRUPT, ret_error, "it is the last, but no end item");
     }
     kv_loader_release_loose(loader);
-    kv_loader_take_marks(loader, INT64_MAX);
-    last = is->marks > 0 ? loader->marks[is->marks - 1].revision
-                         : machine->store.history.oldest_revision;
-    if (last != machine->store.revision) {
-        return kv_error_set(ret_error,
-                            KV_CORRUPT,
-                            "the snapshot is damaged: its marks end at revision %" PRId64
-                            ", its state is of %" PRId64,
-                            last,
-                            machine->store.revision);
-    }
     if (loader->said_sessions != machine->sessions.n ||
         loader->said_session_bytes != machine->sessions.bytes) {
         return kv_error_set(ret_error,
@@ -755,7 +685,10 @@ int kv_machine_loader_finish(struct kv_machine_loader *loader,
                             machine->sessions.n,
                             machine->sessions.bytes);
     }
-    status = finish_waiters(loader, ret_error);
+    status = kv_loader_finish_past(loader, ret_error);
+    if (status == 0) {
+        status = finish_waiters(loader, ret_error);
+    }
     if (status == 0) {
         status = kv_loader_check_told(loader, ret_error);
     }
@@ -770,8 +703,9 @@ int kv_machine_loader_finish(struct kv_machine_loader *loader,
     }
     is->keys = kv_tree_count(&machine->store.tree);
     is->data_bytes = machine->store.data_bytes;
-    is->history_bytes = machine->store.history.bytes;
-    is->versions = machine->store.history.versions;
+    is->marks = loader->marks.n;
+    is->history_bytes = kv_store_history_bytes(&machine->store);
+    is->versions = kv_store_versions(&machine->store);
     is->state_hash = kv_machine_state_hash(machine);
     is->stream_hash = XXH3_64bits_digest(loader->hash);
     status = check_totals(&loader->said, is, ret_error);

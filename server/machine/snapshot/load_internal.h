@@ -1,5 +1,5 @@
 /* What the files of the loader share: load.c takes the items apart, records.c
- * makes records of them. */
+ * makes records of them, load_past.c marks, zones and the archive. */
 #ifndef KV_MACHINE_SNAPSHOT_LOAD_INTERNAL_H
 #define KV_MACHINE_SNAPSHOT_LOAD_INTERNAL_H
 
@@ -16,12 +16,18 @@ struct kv_expected_large {
 /* Numbers that count on from here do not overflow in the machine's life. */
 #define KV_LOADER_NUMBER_MAX (INT64_MAX / 2)
 
+/* Marks with revision and times only. */
+struct kv_loader_marks {
+    struct kv_history_mark *all;
+    size_t n, capacity;
+    size_t n_taken; /* the machine has the first ones already */
+};
+
 struct kv_machine_loader {
     struct kv_machine *machine;
     XXH3_state_t *hash;
-    struct kv_history_mark *marks; /* revision and time only */
-    size_t marks_at;               /* those before it are the machine's already */
-    size_t marks_capacity;
+    struct kv_loader_marks marks, archive_marks;
+    bool has_zones;
     enum kv_item_kind kind; /* of the newest item; 0: none yet */
     uint64_t n_items;
     uint64_t pack_at_bytes;  /* of the slabs: then the trees are packed again */
@@ -77,8 +83,22 @@ int kv_loader_check_told(const struct kv_machine_loader *loader,
 /* At the end: keys of leases that there are. */
 int kv_loader_check_leases(const struct kv_machine_loader *loader,
                            struct kv_error *ret_error) KV_MUST_CHECK;
-/* Gives the machine the marks that lie before the revision. */
-void kv_loader_take_marks(struct kv_machine_loader *loader, int64_t revision);
+/* Checks key, type, value and life of a BASE or ELEMENT item, and makes its record. */
+int kv_loader_new_version(const struct kv_machine_loader *loader,
+                          const struct kv_item *item,
+                          struct kv_record **ret_record,
+                          struct kv_error *ret_error) KV_MUST_CHECK;
+/* load_past.c: the kinds from MARKS to ARCHIVE_MARKS, DROPPED and ARCHIVED. */
+int kv_loader_past(struct kv_machine_loader *loader,
+                   const struct kv_item *item,
+                   struct kv_error *ret_error);
+/* Gives a log the marks that lie before the revision. */
+void kv_loader_take_marks(struct kv_loader_marks *marks,
+                          struct kv_machine_history *history,
+                          int64_t revision);
+/* At the end: the marks cover all events. */
+int kv_loader_finish_past(struct kv_machine_loader *loader,
+                          struct kv_error *ret_error) KV_MUST_CHECK;
 /* bulk.c: takes a record of the base. False: its key is not behind the one before. */
 bool kv_loader_append(struct kv_machine_loader *loader, struct kv_record *record) KV_MUST_CHECK;
 /* Puts what it has taken into the tree, before an item of another kind. */

@@ -103,7 +103,13 @@ static bool life_fits(const struct kv_item *item)
 {
     const struct kv_life *life = &item->life;
 
+    if (life->expires_at_ms == 0 && life->lease_id == 0 && life->fields_due_ms == 0 &&
+        life->flags == 0 && !life->by_redis) {
+        return item->kind >= KV_ITEM_BASE && item->kind <= KV_ITEM_MOVED;
+    }
     switch (item->kind) {
+    case KV_ITEM_ARCHIVED: /* kv_loader_new_version() checks it */
+        return true;
     case KV_ITEM_BASE:
     case KV_ITEM_CHANGE:
     case KV_ITEM_MOVED:
@@ -148,10 +154,11 @@ int kv_loader_take_life(const struct kv_machine_loader *loader,
     struct kv_life *life = &item->life;
     const uint8_t *p;
 
-    if (which == 0 || which >= 2 * KV_ITEM_LIFE_BY_REDIS || size < life_size) {
+    if (which == 0 || which >= 2 * KV_ITEM_LIFE_SHORT || size < life_size) {
         return corrupt(loader, ret_error, "a life is cut off, or none");
     }
     life->by_redis = which & KV_ITEM_LIFE_BY_REDIS;
+    life->is_short = which & KV_ITEM_LIFE_SHORT;
     item->value.size = size - life_size;
     p = item->value.data + item->value.size;
     if (!take_number(which & KV_ITEM_LIFE_EXPIRY, &p, &life->expires_at_ms) ||
@@ -294,6 +301,33 @@ static struct kv_record *new_element(struct kv_machine *machine, const struct kv
     return record;
 }
 
+int kv_loader_new_version(const struct kv_machine_loader *loader,
+                          const struct kv_item *item,
+                          struct kv_record **ret_record,
+                          struct kv_error *ret_error)
+{
+    const uint64_t create = kv_item_number(item, 1), version = kv_item_number(item, 2);
+    const bool is_key = item->kind == KV_ITEM_BASE;
+    const int status =
+        is_key ? check_record(loader, item, ret_error) : check_element(loader, item, ret_error);
+    struct kv_record *record;
+
+    if (status != 0) {
+        return status;
+    }
+    if (!life_fits(item) || (is_key && !is_origin(kv_item_number(item, 0), create, version))) {
+        return corrupt(loader, ret_error, "a replaced version is damaged");
+    }
+    record = *ret_record = new_element(loader->machine, item);
+    if (is_key) {
+        record->is_element = 0;
+        record->is_large = item->is_large;
+        record->create_revision = (int64_t)create;
+        record->version = version & KV_VERSION_MAX;
+    }
+    return 0;
+}
+
 static void add_to_sum(struct kv_sum *sum, const struct kv_record *element)
 {
     sum->large.count++;
@@ -342,7 +376,7 @@ static bool is_whole(const struct kv_machine_loader *loader,
     int64_t due_ms = 0;
 
     (void)kv_fields_first(&loader->machine->store, large->id, &due_ms, &field);
-    return sum && memcmp(&sum->large, large, sizeof *large) == 0 &&
+    return sum && !sum->is_dropped && memcmp(&sum->large, large, sizeof *large) == 0 &&
            (due_ms == fields_due_ms || sum->type == KV_MACHINE_TYPE_STREAM);
 }
 
@@ -365,16 +399,6 @@ int kv_loader_check_base(struct kv_machine_loader *loader, struct kv_error *ret_
 
 /* ---------------------------------------------------------------- changes */
 
-void kv_loader_take_marks(struct kv_machine_loader *loader, int64_t revision)
-{
-    while (loader->marks_at < loader->read.marks &&
-           loader->marks[loader->marks_at].revision < revision) {
-        const struct kv_history_mark *mark = &loader->marks[loader->marks_at++];
-
-        kv_history_restore_mark(&loader->machine->store.history, mark->revision, mark->time_ms);
-    }
-}
-
 /* Revisions of changes ascend, after the base revision. */
 static int move_revision(struct kv_machine_loader *loader, uint64_t mod, struct kv_error *ret_error)
 {
@@ -393,7 +417,7 @@ static int move_revision(struct kv_machine_loader *loader, uint64_t mod, struct 
         kv_loader_pack(loader);
     }
     loader->change_revision = (int64_t)mod;
-    kv_loader_take_marks(loader, loader->change_revision);
+    kv_loader_take_marks(&loader->marks, &loader->machine->store.history, loader->change_revision);
     return 0;
 }
 
@@ -536,6 +560,7 @@ int kv_loader_created(struct kv_machine_loader *loader,
         }
         name = kv_record_new(&store->slabs, kv_slice_of(key, key_size), 0);
         name->type = KV_RECORD_NAME;
+        name->is_short = (int)item->type == KV_ITEM_SHORT;
         name->mod_revision = (int64_t)revision;
         kv_history_note(&store->history, name);
         store->history.key_writes++;
@@ -555,7 +580,7 @@ static struct kv_sum *sum_of_change(struct kv_machine_loader *loader, const stru
     if (!sum && id > 0 && id <= loader->machine->store.last_collection_id) {
         sum = kv_sums_add(&loader->sums, id, item->type);
     }
-    return sum && sum->type == item->type ? sum : NULL;
+    return sum && sum->type == item->type && !sum->is_dropped ? sum : NULL;
 }
 
 int kv_loader_element_change(struct kv_machine_loader *loader,

@@ -21,6 +21,9 @@ struct kv_machine_view;
  * what is replaced stays in memory (kv_machine_stats.unreclaimed_bytes). KV_NO_MEMORY. */
 int kv_machine_view_open(struct kv_machine *machine,
                          struct kv_machine_view **ret_view) KV_MUST_CHECK;
+/* The same without history, sessions and waiters: its snapshot has no deleted or replaced value. */
+int kv_machine_view_open_live(struct kv_machine *machine,
+                              struct kv_machine_view **ret_view) KV_MUST_CHECK;
 /* Core thread, when nobody reads it any more. Takes NULL. */
 void kv_machine_view_close(struct kv_machine *machine, struct kv_machine_view *view);
 /* Any one thread while the view is open. Appends whole items, one at least, until the next would

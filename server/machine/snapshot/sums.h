@@ -7,7 +7,8 @@
 struct kv_sum {
     struct kv_large large; /* id 0: an empty place */
     enum kv_machine_type type;
-    bool is_untold; /* elements changed, and no change of a key said so yet */
+    bool is_dropped; /* by an archived event */
+    bool is_untold;  /* elements changed, and no change of a key said so yet */
 };
 
 /* A hash table with open addressing. Zero-initialise. */

@@ -6,6 +6,7 @@
 #include "server/machine/snapshot/access.h"
 #include "server/machine/snapshot/shards.h"
 #include "server/machine/snapshot/write_internal.h"
+#include "server/machine/state/retention.h"
 #include "server/machine/store/shards/moves.h"
 
 #include <stdlib.h>
@@ -13,7 +14,7 @@
 
 static void free_view(struct kv_machine_view *view)
 {
-    free(view->marks);
+    kv_view_past_deinit(&view->past);
     free(view->ids);
     kv_copies_deinit(&view->copies);
     kv_sessions_copy_deinit(&view->sessions);
@@ -33,7 +34,32 @@ static void note_lost_topics(struct kv_machine_view *view, const struct kv_topic
     }
 }
 
-int kv_machine_view_open(struct kv_machine *machine, struct kv_machine_view **ret_view)
+/* Takes what has replaced or deleted values: the history, and the answers that sessions keep. */
+static int add_past(struct kv_machine_view *view, const struct kv_machine *machine)
+{
+    const struct kv_store *store = &machine->store;
+    int status = kv_view_past_init(&view->past, store);
+
+    view->oldest_revision = store->history.oldest_revision;
+    view->base_revision = store->history.base_revision;
+    view->totals.history_bytes = kv_store_history_bytes(store);
+    view->totals.versions = kv_store_versions(store);
+    kv_history_read_after(&store->history, view->base_revision, &view->events);
+    status = status ? status : kv_sessions_copy(&machine->sessions, &view->sessions);
+    return status ? status : kv_waiters_copy(&machine->waiters, &view->waiters);
+}
+
+/* The numbers of sessions and waiters are never given again, so the last ones stay. */
+static void omit_past(struct kv_machine_view *view, const struct kv_machine *machine)
+{
+    view->oldest_revision = view->base_revision = view->revision;
+    view->past.history.oldest_unix_ms = kv_retention_date(machine);
+    view->sessions.last_id = machine->sessions.last_id;
+    view->waiters.last_number = machine->waiters.last_number;
+    view->totals.state_hash -= machine->sessions.hash + machine->waiters.hash;
+}
+
+static int open_view(struct kv_machine *machine, bool has_past, struct kv_machine_view **ret_view)
 {
     struct kv_machine_view *view = malloc(sizeof *view);
 
@@ -43,13 +69,10 @@ int kv_machine_view_open(struct kv_machine *machine, struct kv_machine_view **re
     *view = (struct kv_machine_view){
         .settings = machine->settings,
         .revision = machine->store.revision,
-        .oldest_revision = machine->store.history.oldest_revision,
-        .base_revision = machine->store.history.base_revision,
         .cluster_time_ms = machine->cluster_time_ms,
         .applied_index = machine->applied_index,
         .version = kv_machine_version(machine),
         .last_collection_id = machine->store.last_collection_id,
-        .n_marks = machine->store.history.n_marks,
         .deletions = machine->store.deletions,
         .topics_floor = machine->topics.floor,
         .topics_bytes = machine->topics.bytes,
@@ -57,25 +80,23 @@ int kv_machine_view_open(struct kv_machine *machine, struct kv_machine_view **re
         .scripts = kv_scripts_hold(machine->scripts),
         .totals = {.keys = kv_tree_count(&machine->store.tree),
                    .data_bytes = machine->store.data_bytes,
-                   .history_bytes = machine->store.history.bytes,
-                   .versions = machine->store.history.versions,
                    .state_hash = kv_machine_state_hash(machine)},
     };
     note_lost_topics(view, &machine->topics);
     kv_buf_init(&view->access, 4 * KV_USERS_BYTES_MAX);
-    view->marks = malloc((view->n_marks + 1) * sizeof *view->marks);
+    if (!has_past) {
+        omit_past(view, machine);
+    }
     view->hash = XXH3_createState();
-    if (!view->marks || !view->hash || XXH3_64bits_reset(view->hash) != XXH_OK ||
-        kv_sessions_copy(&machine->sessions, &view->sessions) != 0 ||
-        kv_waiters_copy(&machine->waiters, &view->waiters) != 0 ||
-        kv_copies_grow(&view->copies) != 0 || kv_shards_item(machine, &view->access) != 0 ||
+    if (!view->hash || XXH3_64bits_reset(view->hash) != XXH_OK ||
+        (has_past && add_past(view, machine) != 0) || kv_copies_grow(&view->copies) != 0 ||
+        kv_shards_item(machine, &view->access) != 0 ||
         kv_access_items(machine, &view->access) != 0 ||
         kv_moves_pack(machine->store.moves, &view->moves) != 0) {
         free_view(view);
         return KV_NO_MEMORY;
     }
-    kv_history_copy_marks(&machine->store.history, view->marks);
-    kv_history_read_after(&machine->store.history, view->base_revision, &view->events);
+    kv_tree_pin(&machine->store.past.archive.index, &view->past.index, NULL);
     kv_tree_pin(&machine->store.tree, &view->pin, &view->copies);
     kv_tree_pin(&machine->store.elements, &view->elements, &view->copies);
     kv_tree_pin(&machine->store.cache.uses, &view->uses, &view->copies);
@@ -86,11 +107,22 @@ int kv_machine_view_open(struct kv_machine *machine, struct kv_machine_view **re
     return 0;
 }
 
+int kv_machine_view_open(struct kv_machine *machine, struct kv_machine_view **ret_view)
+{
+    return open_view(machine, true, ret_view);
+}
+
+int kv_machine_view_open_live(struct kv_machine *machine, struct kv_machine_view **ret_view)
+{
+    return open_view(machine, false, ret_view);
+}
+
 void kv_machine_view_close(struct kv_machine *machine, struct kv_machine_view *view)
 {
     if (!view) {
         return;
     }
+    kv_tree_unpin(&machine->store.past.archive.index, &view->past.index);
     kv_tree_unpin(&machine->store.tree, &view->pin);
     kv_tree_unpin(&machine->store.elements, &view->elements);
     kv_tree_unpin(&machine->store.cache.uses, &view->uses);
@@ -130,28 +162,6 @@ static bool setting_item(const struct kv_machine_view *view, struct item *item)
     item->value = kv_settings_text(&view->settings, setting);
     put_fixed(item, kv_settings_get(&view->settings, setting));
     return true;
-}
-
-static size_t marks_of_item(const struct kv_machine_view *view)
-{
-    size_t left = view->n_marks - view->at;
-
-    return left < KV_ITEM_MARKS_MAX ? left : KV_ITEM_MARKS_MAX;
-}
-
-static bool marks_item(const struct kv_machine_view *view, struct item *item)
-{
-    size_t n = marks_of_item(view);
-
-    for (size_t i = 0; i < n; i++) {
-        const struct kv_history_mark *mark = &view->marks[view->at + i];
-
-        kv_put_u64(item->marks + i * KV_ITEM_MARK_BYTES, (uint64_t)mark->revision);
-        kv_put_u64(item->marks + i * KV_ITEM_MARK_BYTES + 8, (uint64_t)mark->time_ms);
-    }
-    item->kind = KV_ITEM_MARKS;
-    item->value = kv_slice_of(item->marks, n * KV_ITEM_MARK_BYTES);
-    return n > 0;
 }
 
 static bool deletions_item(const struct kv_machine_view *view, struct item *item)
@@ -347,7 +357,7 @@ static bool end_item(const struct kv_machine_view *view, struct item *item)
         return false;
     }
     item->kind = KV_ITEM_END;
-    put_fixed(item, view->n_marks);
+    put_fixed(item, view->past.history.n_marks);
     put_fixed(item, totals->base);
     put_fixed(item, totals->elements);
     put_fixed(item, totals->changes);
@@ -375,7 +385,16 @@ static bool next_item(struct kv_machine_view *view, struct item *item)
     case STEP_SETTINGS:
         return setting_item(view, item);
     case STEP_MARKS:
-        return marks_item(view, item);
+    case STEP_ARCHIVE_MARKS:
+        return kv_view_marks_item(view, item);
+    case STEP_PAST:
+        return kv_view_past_item(view, item);
+    case STEP_ZONES:
+        return kv_view_zone_item(view, item);
+    case STEP_DROPPED:
+        return kv_view_dropped_item(view, item);
+    case STEP_ARCHIVED:
+        return kv_view_archived_item(view, item);
     case STEP_DELETIONS:
         return deletions_item(view, item);
     case STEP_SESSIONS:
@@ -422,8 +441,12 @@ static bool next_item(struct kv_machine_view *view, struct item *item)
 static void advance(struct kv_machine_view *view, const struct item *item)
 {
     switch (view->step) {
-    case STEP_MARKS:
-        view->at += marks_of_item(view);
+    case STEP_DROPPED:
+        view->ids[view->n_ids++] = kv_get_u64(item->fixed);
+        kv_history_reader_next(&view->past.next);
+        return;
+    case STEP_ARCHIVED:
+        kv_history_reader_next(&view->past.next);
         return;
     case STEP_SESSION:
         view->session_at = view->session_next;
@@ -512,6 +535,8 @@ static void begin_step(struct kv_machine_view *view, enum step step)
         kv_tree_seek(&view->topics.view, kv_slice_of(NULL, 0), &view->cursor);
     } else if (step == STEP_MESSAGE) {
         kv_tree_seek(&view->messages.view, kv_slice_of(NULL, 0), &view->cursor);
+    } else if (step == STEP_DROPPED || step == STEP_ARCHIVED) {
+        view->past.next = view->past.events;
     } else if (step == STEP_BASE) {
         kv_tree_seek(&view->pin.view, kv_slice_of(NULL, 0), &view->cursor);
     } else if (step == STEP_ELEMENTS) {

@@ -1,5 +1,5 @@
 /* What the files of a view share: write.c puts the items in order, write_records.c makes those of
- * keys, elements and events. */
+ * keys, elements and events, write_past.c those of marks, zones and the archive. */
 #ifndef KV_MACHINE_SNAPSHOT_WRITE_INTERNAL_H
 #define KV_MACHINE_SNAPSHOT_WRITE_INTERNAL_H
 
@@ -17,6 +17,9 @@ enum step {
     STEP_SETTINGS,
     STEP_MARKS,
     STEP_DELETIONS,
+    STEP_PAST,
+    STEP_ZONES,
+    STEP_ARCHIVE_MARKS,
     STEP_SESSIONS,
     STEP_SESSION,
     STEP_WAITERS,
@@ -28,13 +31,32 @@ enum step {
     STEP_TOPICS,
     STEP_TOPIC,
     STEP_MESSAGE,
+    STEP_DROPPED,
     STEP_BASE,
     STEP_ELEMENTS,
+    STEP_ARCHIVED,
     STEP_CHANGES,
     STEP_EVICTED,
     STEP_USES,
     STEP_END,
     STEP_DONE
+};
+
+/* The store's history, or its archive. */
+struct kv_view_log {
+    int64_t oldest_unix_ms;
+    struct kv_history_mark *marks;
+    size_t n_marks;
+};
+
+struct kv_view_past {
+    struct kv_view_log history, archive;
+    struct kv_tree_pin index;               /* of the archive */
+    int64_t oldest_revision, base_revision; /* of the archive; 0: it is not used */
+    struct kv_history_reader events, next;  /* all of the archive, and where the reader is */
+    struct kv_zones zones;
+    struct kv_holds holds;
+    int64_t undated_until_ms;
 };
 
 struct kv_machine_view {
@@ -54,8 +76,7 @@ struct kv_machine_view {
     uint64_t applied_index;
     uint32_t version;
     uint64_t last_collection_id;
-    struct kv_history_mark *marks;
-    size_t n_marks;
+    struct kv_view_past past;
     struct kv_deletions deletions;
     struct kv_sessions_copy sessions;
     struct kv_waiters_copy waiters;
@@ -72,7 +93,7 @@ struct kv_machine_view {
     size_t session_at, session_next;
     size_t waiter_at, waiter_next;
     struct kv_tree_cursor cursor; /* of names, messages, keys, then of elements */
-    uint64_t *ids; /* of the large collections of the base; sorted for their elements */
+    uint64_t *ids; /* of the large collections, dropped or of the base; sorted for their elements */
     size_t n_ids, ids_capacity, id_at;
     struct kv_history_reader events;
     struct kv_snapshot_totals totals; /* of the state from the start, the rest as it goes */
@@ -91,7 +112,7 @@ struct item {
     uint8_t life[KV_ITEM_LIFE_BYTES_MAX];
     uint8_t fixed[KV_ITEM_FIXED_BYTES_MAX];
     union {
-        uint8_t marks[KV_ITEM_MARKS_MAX * KV_ITEM_MARK_BYTES];
+        uint8_t marks[KV_ITEM_MARKS_MAX * KV_ITEM_DATED_MARK_BYTES];
         uint8_t names[KV_ITEM_NAMES_BYTES];
         uint8_t deletions[KV_DELETIONS_BYTES_MAX];
         uint8_t leases[KV_ITEM_LEASES_MAX * KV_LEASE_BODY_BYTES];
@@ -105,7 +126,20 @@ static inline void put_fixed(struct item *item, uint64_t number)
     item->fixed_size += 8;
 }
 
+/* Sets the item's value, and the life after it, to the record's. */
+void kv_view_set_value(struct item *item, const struct kv_record *record);
+/* Tells whether the view has the elements of the collection. The base is written. */
+bool kv_view_has_collection(const struct kv_machine_view *view, uint64_t id);
+/* Copies the marks and zones. KV_NO_MEMORY. */
+int kv_view_past_init(struct kv_view_past *past, const struct kv_store *store) KV_MUST_CHECK;
+void kv_view_past_deinit(struct kv_view_past *past);
+
 /* Each makes the item where the view stands. False: the step has no more. */
+bool kv_view_marks_item(const struct kv_machine_view *view, struct item *item);
+bool kv_view_past_item(const struct kv_machine_view *view, struct item *item);
+bool kv_view_zone_item(const struct kv_machine_view *view, struct item *item);
+bool kv_view_dropped_item(struct kv_machine_view *view, struct item *item);
+bool kv_view_archived_item(struct kv_machine_view *view, struct item *item);
 bool kv_view_base_item(struct kv_machine_view *view, struct item *item);
 bool kv_view_element_item(struct kv_machine_view *view, struct item *item);
 bool kv_view_change_item(struct kv_machine_view *view, struct item *item);

@@ -4,19 +4,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The record's value, and its life behind it. */
-static void set_value(struct item *item, const struct kv_record *record)
+void kv_view_set_value(struct item *item, const struct kv_record *record)
 {
     const size_t size = kv_record_life_bytes(record);
 
     item->value = kv_record_value(record);
-    if (size > 0 || record->by_redis) {
+    if (size > 0 || record->by_redis || record->is_short) {
         memcpy(item->life, item->value.data + item->value.size, size);
         item->life[size] = (uint8_t)((record->has_expiry ? KV_ITEM_LIFE_EXPIRY : 0) |
                                      (record->has_lease ? KV_ITEM_LIFE_LEASE : 0) |
                                      (record->has_fields ? KV_ITEM_LIFE_FIELDS : 0) |
                                      (record->has_flags ? KV_ITEM_LIFE_FLAGS : 0) |
-                                     (record->by_redis ? KV_ITEM_LIFE_BY_REDIS : 0));
+                                     (record->by_redis ? KV_ITEM_LIFE_BY_REDIS : 0) |
+                                     (record->is_short ? KV_ITEM_LIFE_SHORT : 0));
         item->life_size = size + 1;
         item->type |= KV_ITEM_HAS_LIFE;
     }
@@ -72,7 +72,7 @@ bool kv_view_base_item(struct kv_machine_view *view, struct item *item)
     item->kind = KV_ITEM_BASE;
     item->type = (uint8_t)(record->type | (record->is_large ? KV_ITEM_IS_LARGE : 0));
     item->key = kv_record_key(record);
-    set_value(item, record);
+    kv_view_set_value(item, record);
     put_fixed(item, (uint64_t)record->mod_revision);
     is_new = record->mod_revision > view->base_revision && !has_moves(view);
     put_fixed(item, is_new ? 0 : (uint64_t)record->create_revision);
@@ -85,6 +85,11 @@ static int compare_ids(const void *a, const void *b)
     uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
 
     return x < y ? -1 : x > y;
+}
+
+bool kv_view_has_collection(const struct kv_machine_view *view, uint64_t id)
+{
+    return view->n_ids > 0 && bsearch(&id, view->ids, view->n_ids, sizeof id, compare_ids);
 }
 
 /* Before a key is written that may be a large collection's. */
@@ -141,7 +146,7 @@ bool kv_view_element_item(struct kv_machine_view *view, struct item *item)
             item->kind = KV_ITEM_ELEMENT;
             item->type = record->type;
             item->key = kv_record_key(record);
-            set_value(item, record);
+            kv_view_set_value(item, record);
             put_fixed(item, (uint64_t)record->mod_revision);
             return true;
         }
@@ -159,16 +164,21 @@ static uint8_t flags_of_change(const struct kv_record *record)
                      (record->expired ? KV_ITEM_EXPIRED : 0));
 }
 
-static void created_item(struct kv_machine_view *view, int64_t revision, struct item *item)
+static void
+created_item(struct kv_machine_view *view, const struct kv_record *first, struct item *item)
 {
+    const bool is_short = first->is_short;
+    int64_t revision = first->mod_revision;
     const struct kv_record *record;
     struct kv_pack_key before;
     size_t size = 0, before_size = 0;
 
     item->kind = KV_ITEM_CREATED;
+    item->type = is_short ? KV_ITEM_SHORT : 0;
     put_fixed(item, (uint64_t)revision);
     while ((record = kv_history_reader_peek(&item->events, &view->copies)) &&
-           joins_base(view, record) && record->mod_revision - revision <= UINT8_MAX &&
+           joins_base(view, record) && record->is_short == is_short &&
+           record->mod_revision - revision <= UINT8_MAX &&
            size + KV_ITEM_NAME_HEAD_BYTES + record->short_key_size <= sizeof item->names) {
         const struct kv_slice key = kv_record_key(record);
         uint8_t *p = item->names + size;
@@ -213,7 +223,7 @@ bool kv_view_change_item(struct kv_machine_view *view, struct item *item)
     }
     item->events = view->events;
     if (joins_base(view, record)) {
-        created_item(view, record->mod_revision, item);
+        created_item(view, record, item);
         return true;
     }
     kv_history_reader_next(&item->events);
@@ -222,7 +232,7 @@ bool kv_view_change_item(struct kv_machine_view *view, struct item *item)
     item->kind = record->is_element ? KV_ITEM_ELEMENT_CHANGE : KV_ITEM_CHANGE;
     item->type = (uint8_t)(record->type | flags_of_change(record));
     item->key = kv_record_key(record);
-    set_value(item, record);
+    kv_view_set_value(item, record);
     put_fixed(item, (uint64_t)record->mod_revision);
     if (has_moves(view) && !record->is_element && !record->tombstone &&
         !follows_older(view, record)) {

@@ -34,6 +34,8 @@ static const struct kv_gate leases_gate = {
 static const struct kv_gate hold_gate = {.since = 11, .message = "setting", .name = "upgrade-hold"};
 static const struct kv_gate memory_gate = {
     .since = 12, .message = "setting", .name = "memory-room"};
+static const struct kv_gate short_gate = {
+    .since = 12, .message = "setting", .name = "short-history"};
 
 /* In the order of the versions that they need. */
 static const struct kv_setting settings_table[] = {
@@ -292,6 +294,16 @@ static const struct kv_setting settings_table[] = {
      .help = "how much data the leader's memory holds; the leader sets it, 0: not known",
      .gate = &memory_gate,
      .is_unlisted = true},
+    {"short-history",
+     offsetof(struct kv_machine_settings, short_history),
+     KV_SHORT_HISTORY_OFF,
+     KV_SHORT_HISTORY_OFF,
+     KV_SHORT_HISTORY_UNTIL_CHOSEN,
+     "mode",
+     .help = "1: Redis, Memcached and DynamoDB writes keep little history, 2: until history-bytes "
+             "is set",
+     .gate = &short_gate,
+     .is_unlisted = true},
 };
 enum { N_SETTINGS = sizeof settings_table / sizeof settings_table[0] };
 
@@ -437,6 +449,9 @@ void kv_settings_change(struct kv_machine_settings *settings,
     }
     if (is_chosen ? setting == history : has_history) {
         settings->history_share = 0;
+        if (settings->short_history == KV_SHORT_HISTORY_UNTIL_CHOSEN) {
+            settings->short_history = KV_SHORT_HISTORY_OFF;
+        }
     }
     if (settings->history_share != 0) {
         const uint64_t share = settings->data_bytes / settings->history_share;
@@ -448,7 +463,8 @@ void kv_settings_change(struct kv_machine_settings *settings,
 
 uint64_t kv_settings_new_value(const struct kv_setting *setting, uint32_t version)
 {
-    return version >= 11 && setting->since_11.value != 0   ? setting->since_11.value
+    return version >= 12 && setting->since_12.value != 0   ? setting->since_12.value
+           : version >= 11 && setting->since_11.value != 0 ? setting->since_11.value
            : version >= 10 && setting->since_10.value != 0 ? setting->since_10.value
                                                            : setting->default_value;
 }

@@ -18,6 +18,12 @@ enum {
     KV_MEMORY_ROOM_VERSION = 12, /* memory-room exists; room and commands of version 10 return */
 };
 
+enum kv_short_history {
+    KV_SHORT_HISTORY_OFF,
+    KV_SHORT_HISTORY_ON,
+    KV_SHORT_HISTORY_UNTIL_CHOSEN, /* on, until an operator sets history-bytes */
+};
+
 struct kv_machine_settings {
     /* The highest that an entry was stamped with, 0: none was. It says which settings there are. */
     uint32_t version;
@@ -30,6 +36,7 @@ struct kv_machine_settings {
     uint64_t history_age_ms;
     uint64_t history_bytes;
     uint64_t history_share; /* of data-limit; not 0 in a new cluster, until history-bytes is set */
+    uint64_t short_history; /* enum kv_short_history */
     uint64_t data_bytes;    /* live data and history together; 0: no limit */
     uint64_t data_room_bytes; /* the leader's memory holds no more of these; 0: it holds them all */
     uint64_t memory_room_bytes; /* the weight that the leader's memory holds; 0: not known */
@@ -90,7 +97,7 @@ struct kv_setting {
     struct {
         uint64_t value; /* that the first entries of a new cluster set */
         uint64_t max;
-    } since_10, since_11;
+    } since_10, since_11, since_12;
     size_t text_offset; /* not 0: the setting is a text there, and its value is the text's size */
 };
 enum { KV_SETTINGS_MAX = 40 }; /* at most so many */

@@ -5,6 +5,7 @@
 #include "common/limits.h"
 #include "proto/bytes.h"
 #include "proto/kv.pb-c.h"
+#include "server/machine/store/past/zones.h"
 
 struct kv_bounds {
     struct kv_slice start; /* inclusive */
@@ -17,5 +18,11 @@ struct kv_bounds {
 void kv_bounds_of(const Kv__KeyRange *range, struct kv_bounds *ret_bounds);
 /* Gives the bounds of all names that begin with the prefix, which it borrows. */
 void kv_bounds_of_prefix(struct kv_slice prefix, struct kv_bounds *ret_bounds);
+
+/* Borrows from the bounds. */
+static inline struct kv_key_span kv_span_of_bounds(const struct kv_bounds *bounds)
+{
+    return (struct kv_key_span){bounds->start, bounds->end, bounds->has_end, false};
+}
 
 #endif

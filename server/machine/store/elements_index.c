@@ -8,6 +8,7 @@
 
 /* One at a time: who reads a large revision reads on in it. */
 struct kv_elements_index {
+    const struct kv_machine_history *history;
     int64_t revision;
     uint64_t first; /* sequence of its first record */
     uint64_t n;
@@ -47,7 +48,8 @@ make(const struct kv_machine_history *history, uint64_t first, int64_t revision)
 {
     struct kv_elements_index *index = kv_machine_alloc(sizeof *index);
 
-    *index = (struct kv_elements_index){.revision = revision, .first = first, .n_heads = 64};
+    *index = (struct kv_elements_index){
+        .history = history, .revision = revision, .first = first, .n_heads = 64};
     index->n = count_records(history, first, revision);
     while (index->n_heads < index->n / 4) {
         index->n_heads *= 2;
@@ -71,14 +73,17 @@ make(const struct kv_machine_history *history, uint64_t first, int64_t revision)
     return index;
 }
 
-const struct kv_elements_index *
-kv_elements_index_of(struct kv_store *store, uint64_t first, int64_t revision)
+const struct kv_elements_index *kv_elements_index_of(struct kv_store *store,
+                                                     const struct kv_machine_history *history,
+                                                     uint64_t first,
+                                                     int64_t revision)
 {
     const struct kv_elements_index *index = store->elements_index;
 
-    if (!index || index->revision != revision || index->first != first) {
+    if (!index || index->revision != revision || index->first != first ||
+        index->history != history) {
         kv_elements_index_free(store->elements_index);
-        store->elements_index = make(&store->history, first, revision);
+        store->elements_index = make(history, first, revision);
     }
     return store->elements_index;
 }

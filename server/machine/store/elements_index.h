@@ -8,9 +8,11 @@
 #include "server/machine/store/store.h"
 
 /* Made in one go, about 20 ns a record, and kept until the index of another revision is asked for.
- * first: sequence of the revision's first record. */
-const struct kv_elements_index *
-kv_elements_index_of(struct kv_store *store, uint64_t first, int64_t revision);
+ * first: sequence of the revision's first record in the store's history, or in its archive. */
+const struct kv_elements_index *kv_elements_index_of(struct kv_store *store,
+                                                     const struct kv_machine_history *history,
+                                                     uint64_t first,
+                                                     int64_t revision);
 void kv_elements_index_free(struct kv_elements_index *index); /* takes NULL */
 /* Offsets in the revision of records that may be of elements of the collection, ascending; the
  * first at or behind `from`, and the one behind another. UINT64_MAX: there is none. */

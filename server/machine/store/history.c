@@ -12,6 +12,7 @@
 enum {
     CHUNK_BITS = 10,
     EVENT_COST = 16,
+    ARCHIVED_COST = 88, /* more: the entry in the archive's index */
     EVENTS_SEARCHED = 16,
     DEAD_EVENTS_AHEAD = 16, /* prefetched */
     /* Marks closer than this are one: retention is no finer. */
@@ -55,9 +56,12 @@ void kv_history_deinit(struct kv_machine_history *history)
 }
 
 /* A tombstone is counted with the event that made it, a value with the event that replaced it. */
-static uint64_t event_cost(const struct kv_record *record, const struct kv_record *older)
+static uint64_t event_cost(const struct kv_machine_history *history,
+                           const struct kv_record *record,
+                           const struct kv_record *older)
 {
-    return EVENT_COST + (record->tombstone ? kv_record_cost(record) : 0) +
+    return EVENT_COST + (history->is_archive ? ARCHIVED_COST + kv_record_cost(record) : 0) +
+           (record->tombstone ? kv_record_cost(record) : 0) +
            (older && !older->tombstone ? kv_record_cost(older) : 0) +
            (record->drops ? kv_record_large(older).bytes : 0);
 }
@@ -103,17 +107,21 @@ static void append_event(struct kv_machine_history *history, struct kv_record *r
 
 void kv_history_note(struct kv_machine_history *history, struct kv_record *record)
 {
-    const uint64_t cost = event_cost(record, record->older);
+    const uint64_t cost = event_cost(history, record, record->older);
+    const uint64_t short_cost = kv_event_is_short(record, record->older) ? cost : 0;
     const bool replaced = record->older && !record->older->tombstone;
 
     append_event(history, record);
-    /* Only a snapshot brings such an event. */
+    /* Only a snapshot or the start of an archive brings such an event. */
     if (record->mod_revision <= history->oldest_revision) {
         history->oldest_bytes += cost;
+        history->oldest_short_bytes += short_cost;
         return;
     }
     history->bytes += cost;
     history->new_bytes += cost;
+    history->short_bytes += short_cost;
+    history->new_short_bytes += short_cost;
     history->versions += replaced;
     history->new_versions += replaced;
 }
@@ -150,7 +158,9 @@ static void thin_marks(struct kv_machine_history *history)
 
             mark.revision = next->revision;
             mark.time_ms = next->time_ms;
+            mark.unix_ms = next->unix_ms;
             mark.bytes += next->bytes;
+            mark.short_bytes += next->short_bytes;
             mark.versions += next->versions;
         }
         *mark_at(history, n++) = mark;
@@ -162,18 +172,24 @@ static void thin_marks(struct kv_machine_history *history)
 static void take_new(struct kv_machine_history *history, struct kv_history_mark *mark)
 {
     mark->bytes += history->new_bytes;
+    mark->short_bytes += history->new_short_bytes;
     mark->versions += history->new_versions;
     history->new_bytes = 0;
+    history->new_short_bytes = 0;
     history->new_versions = 0;
 }
 
-void kv_history_restore_mark(struct kv_machine_history *history, int64_t revision, int64_t time_ms)
+void kv_history_add_mark(struct kv_machine_history *history, const struct kv_history_mark *mark)
 {
+    if (history->n_marks >= history->marks_max) {
+        thin_marks(history);
+    }
     if (history->n_marks == history->marks_capacity) {
         grow_marks(history);
     }
     history->n_marks++;
-    *mark_at(history, history->n_marks - 1) = (struct kv_history_mark){revision, time_ms, 0, 0};
+    *mark_at(history, history->n_marks - 1) = (struct kv_history_mark){
+        .revision = mark->revision, .time_ms = mark->time_ms, .unix_ms = mark->unix_ms};
     take_new(history, mark_at(history, history->n_marks - 1));
 }
 
@@ -183,13 +199,55 @@ void kv_history_mark(struct kv_machine_history *history, int64_t revision, int64
 
     if (last && time_ms - last->time_ms < MARK_MS && history->n_marks > 1) {
         last->revision = revision;
+        last->unix_ms = history->entry_unix_ms;
         take_new(history, last);
         return;
     }
-    if (history->n_marks >= history->marks_max) {
-        thin_marks(history);
+    kv_history_add_mark(history,
+                        &(struct kv_history_mark){.revision = revision,
+                                                  .time_ms = time_ms,
+                                                  .unix_ms = history->entry_unix_ms});
+}
+
+const struct kv_history_mark *kv_history_first_mark(const struct kv_machine_history *history)
+{
+    return history->n_marks > 0 ? mark_at(history, 0) : NULL;
+}
+
+int64_t kv_history_date_of(const struct kv_machine_history *history, int64_t revision)
+{
+    size_t low = 0, high = history->n_marks;
+
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+
+        if (mark_at(history, middle)->revision < revision) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
     }
-    kv_history_restore_mark(history, revision, time_ms);
+    return low < history->n_marks ? mark_at(history, low)->unix_ms : history->entry_unix_ms;
+}
+
+/* Dates need not ascend: the leader's clock may be set back. */
+bool kv_history_mark_by(const struct kv_machine_history *history,
+                        int64_t unix_ms,
+                        int64_t undated_ms,
+                        struct kv_history_mark *ret_mark)
+{
+    const struct kv_history_mark oldest = {.revision = history->oldest_revision,
+                                           .unix_ms = history->oldest_unix_ms};
+
+    for (size_t n = history->n_marks;; n--) {
+        const struct kv_history_mark *mark = n > 0 ? mark_at(history, n - 1) : &oldest;
+        const bool has_ended = (mark->unix_ms != 0 ? mark->unix_ms : undated_ms) <= unix_ms;
+
+        if (has_ended || n == 0) {
+            *ret_mark = *mark;
+            return has_ended;
+        }
+    }
 }
 
 void kv_history_copy_marks(const struct kv_machine_history *history, struct kv_history_mark *marks)
@@ -205,7 +263,9 @@ static void take_mark(struct kv_machine_history *history)
     const struct kv_history_mark *mark = mark_at(history, 0);
 
     history->oldest_revision = mark->revision;
+    history->oldest_unix_ms = mark->unix_ms;
     history->bytes -= mark->bytes;
+    history->short_bytes -= mark->short_bytes;
     history->versions -= mark->versions;
     history->marks_first = (history->marks_first + 1) % history->marks_capacity;
     history->n_marks--;
@@ -227,8 +287,10 @@ static void sum_events(const struct kv_machine_history *history,
          i++) {
         const struct kv_record *record = kv_history_peek(history, i);
         const struct kv_record *older = kv_record_older(record, copies);
+        const uint64_t cost = event_cost(history, record, older);
 
-        ret->bytes += event_cost(record, older);
+        ret->bytes += cost;
+        ret->short_bytes += kv_event_is_short(record, older) ? cost : 0;
         ret->versions += older && !older->tombstone;
         kv_copies_rewind(copies, mark);
         kv_fiber_step();
@@ -243,29 +305,7 @@ static void move_base(struct kv_machine_history *history, bool keeps_oldest)
     history->base_revision = history->oldest_revision - keeps_oldest;
     sum_events(history, history->base_revision, history->oldest_revision, &kept);
     history->oldest_bytes = kept.bytes;
-}
-
-/* Moves the oldest revision over one mark, if the limits want that. Without a mark the oldest
- * revision is the newest: its events stay, however large they are. */
-static bool move_oldest(struct kv_machine_history *history, const struct kv_history_limits *limits)
-{
-    const struct kv_history_mark *mark = history->n_marks ? mark_at(history, 0) : NULL;
-    bool too_old = mark && limits->now_ms > mark->time_ms &&
-                   (uint64_t)(limits->now_ms - mark->time_ms) > limits->age_ms;
-
-    if (!mark || (!too_old && history->bytes + history->oldest_bytes <= limits->bytes)) {
-        return false;
-    }
-    kv_fiber_step();
-    take_mark(history);
-    move_base(history, limits->keeps_oldest);
-    return true;
-}
-
-void kv_history_trim(struct kv_machine_history *history, const struct kv_history_limits *limits)
-{
-    while (move_oldest(history, limits)) {
-    }
+    history->oldest_short_bytes = kept.short_bytes;
 }
 
 void kv_history_compact(struct kv_machine_history *history, int64_t revision, bool keeps_oldest)
@@ -281,15 +321,21 @@ void kv_history_compact(struct kv_machine_history *history, int64_t revision, bo
     }
     /* A revision within the oldest mark, or after the newest, takes a part of that. */
     sum_events(history, history->oldest_revision, revision, &part);
+    if (revision > history->oldest_revision && (part.bytes > 0 || !history->is_archive)) {
+        history->oldest_unix_ms = kv_history_date_of(history, revision);
+    }
     history->oldest_revision = revision;
     move_base(history, keeps_oldest);
     history->bytes -= part.bytes;
+    history->short_bytes -= part.short_bytes;
     history->versions -= part.versions;
     if (history->n_marks > 0) {
         mark_at(history, 0)->bytes -= part.bytes;
+        mark_at(history, 0)->short_bytes -= part.short_bytes;
         mark_at(history, 0)->versions -= part.versions;
     } else {
         history->new_bytes -= part.bytes;
+        history->new_short_bytes -= part.short_bytes;
         history->new_versions -= part.versions;
     }
 }
@@ -303,15 +349,14 @@ int64_t kv_history_oldest_start(const struct kv_machine_history *history)
 
 /* ---------------------------------------------------------------- memory */
 
-/* Returns INT64_MAX if there is no event. */
-static int64_t first_revision(const struct kv_machine_history *history)
+int64_t kv_history_first_revision(const struct kv_machine_history *history)
 {
     return history->n_events ? kv_chunk_revision(history->first, history->first_at) : INT64_MAX;
 }
 
 bool kv_history_has_dead(const struct kv_machine_history *history)
 {
-    return first_revision(history) <= history->base_revision;
+    return kv_history_first_revision(history) <= history->base_revision;
 }
 
 static void drop_first_event(struct kv_machine_history *history)
@@ -458,7 +503,7 @@ bool kv_history_may_point_to(const struct kv_machine_history *history,
 {
     return kv_is_series(record) ||
            record->mod_revision >= (kv_chunk_names(record) ? kv_history_packed_revision(history)
-                                                           : first_revision(history));
+                                                           : kv_history_first_revision(history));
 }
 
 struct kv_record **kv_history_move(struct kv_machine_history *history, uint64_t sequence)
@@ -504,6 +549,8 @@ void kv_history_save(const struct kv_machine_history *history, struct kv_history
         .versions = history->versions,
         .new_bytes = history->new_bytes,
         .new_versions = history->new_versions,
+        .short_bytes = history->short_bytes,
+        .new_short_bytes = history->new_short_bytes,
     };
 }
 
@@ -550,6 +597,8 @@ void kv_history_undo(struct kv_machine_history *history,
     history->versions = point->versions;
     history->new_bytes = point->new_bytes;
     history->new_versions = point->new_versions;
+    history->short_bytes = point->short_bytes;
+    history->new_short_bytes = point->new_short_bytes;
     for (size_t i = n; i > 0; i--) {
         fn(arg, events[i - 1]);
     }
@@ -611,6 +660,7 @@ void kv_history_reader_next(struct kv_history_reader *reader)
 void kv_history_check_invariants(const struct kv_machine_history *history, int64_t revision)
 {
     uint64_t bytes = history->new_bytes;
+    uint64_t short_bytes = history->new_short_bytes;
     uint64_t versions = history->new_versions;
     int64_t before = history->oldest_revision;
     struct kv_history_mark kept;
@@ -621,13 +671,16 @@ void kv_history_check_invariants(const struct kv_machine_history *history, int64
         KV_ASSERT(mark->revision > before);
         before = mark->revision;
         bytes += mark->bytes;
+        short_bytes += mark->short_bytes;
         versions += mark->versions;
     }
-    KV_ASSERT(before == revision);
+    KV_ASSERT(history->is_archive ? before <= revision : before == revision);
     KV_ASSERT(history->base_revision == history->oldest_revision ||
               history->base_revision == history->oldest_revision - 1);
     sum_events(history, history->base_revision, history->oldest_revision, &kept);
-    KV_ASSERT(kept.bytes == history->oldest_bytes);
+    KV_ASSERT(kept.bytes == history->oldest_bytes &&
+              kept.short_bytes == history->oldest_short_bytes);
+    KV_ASSERT(short_bytes == history->short_bytes);
     KV_ASSERT(bytes == history->bytes && versions == history->versions);
     KV_ASSERT(history->n_marks <= history->marks_max);
 }

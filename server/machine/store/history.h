@@ -18,8 +18,10 @@ struct kv_history_chunk;
 /* Which revision was the newest at which time, and what the events since the mark before cost. */
 struct kv_history_mark {
     int64_t revision;
-    int64_t time_ms;
+    int64_t time_ms; /* cluster time of its first entry */
+    int64_t unix_ms; /* of its last entry; 0: unknown */
     uint64_t bytes;
+    uint64_t short_bytes; /* of these */
     uint64_t versions;
 };
 
@@ -52,18 +54,15 @@ struct kv_machine_history {
     uint64_t versions;  /* values that they replaced */
     uint64_t new_bytes; /* of these, those behind the newest mark */
     uint64_t new_versions;
+    uint64_t short_bytes, oldest_short_bytes, new_short_bytes; /* the parts of short events */
+    int64_t oldest_unix_ms;        /* the oldest revision was made by then; 0: unknown */
+    int64_t entry_unix_ms;         /* the date of the revisions after the newest mark; 0: unknown */
+    bool is_archive;               /* past/archive.h */
     struct kv_history_mark *marks; /* ring */
     size_t marks_capacity;
     size_t marks_first;
     size_t n_marks;
     size_t marks_max; /* at least 2; tests lower it */
-};
-
-struct kv_history_limits {
-    int64_t now_ms; /* cluster time */
-    uint64_t age_ms;
-    uint64_t bytes;
-    bool keeps_oldest; /* the events of the oldest revision stay */
 };
 
 void kv_history_init(struct kv_machine_history *history,
@@ -75,15 +74,26 @@ void kv_history_deinit(struct kv_machine_history *history);
 void kv_history_note(struct kv_machine_history *history, struct kv_record *record);
 /* At the end of an entry that changed something: `revision` is the newest, at this time. */
 void kv_history_mark(struct kv_machine_history *history, int64_t revision, int64_t time_ms);
-/* As kv_history_mark() when a state is restored: the mark is taken as it is. */
-void kv_history_restore_mark(struct kv_machine_history *history, int64_t revision, int64_t time_ms);
-/* Moves the oldest revision as the limits demand. */
-void kv_history_trim(struct kv_machine_history *history, const struct kv_history_limits *limits);
+/* Adds a mark with this revision and these times, for the events since the newest one. */
+void kv_history_add_mark(struct kv_machine_history *history, const struct kv_history_mark *mark);
+/* Returns the oldest mark, or NULL. */
+const struct kv_history_mark *kv_history_first_mark(const struct kv_machine_history *history);
+/* Returns the Unix time of a revision after the oldest one, or 0. */
+int64_t kv_history_date_of(const struct kv_machine_history *history, int64_t revision);
+/* Finds the newest mark that ended by a Unix time; the oldest revision counts as one. A mark
+ * without a date ended by undated_ms. False: there is none, and *ret_mark is the oldest revision.
+ */
+bool kv_history_mark_by(const struct kv_machine_history *history,
+                        int64_t unix_ms,
+                        int64_t undated_ms,
+                        struct kv_history_mark *ret_mark);
 /* Moves the oldest revision forward to this one, which is none of the future. Without keeps_oldest
  * its events go, also if it is the oldest already. */
 void kv_history_compact(struct kv_machine_history *history, int64_t revision, bool keeps_oldest);
 /* Returns the lowest revision from which on all events are kept. */
 int64_t kv_history_oldest_start(const struct kv_machine_history *history);
+/* Returns the revision of the oldest event whose memory is there, or INT64_MAX. */
+int64_t kv_history_first_revision(const struct kv_machine_history *history);
 /* Tells whether there is an event that no read can see any more. */
 bool kv_history_has_dead(const struct kv_machine_history *history);
 /* Takes out the oldest such event. Returns its record or series; NULL: it has nothing to free. */
@@ -116,7 +126,7 @@ uint64_t kv_history_end_sequence(const struct kv_machine_history *history);
 /* May return a copy. */
 struct kv_record *kv_history_at(const struct kv_machine_history *history, uint64_t sequence);
 /* As kv_history_at(), but searches no tree: of a record that replaced nothing it may return a
- * KV_RECORD_NAME. That has the key, mod_revision, is_element, is_large and superseded. */
+ * KV_RECORD_NAME. That has the key, mod_revision, is_element, is_large, is_short and superseded. */
 struct kv_record *kv_history_peek(const struct kv_machine_history *history, uint64_t sequence);
 int64_t kv_history_revision_at(const struct kv_machine_history *history, uint64_t sequence);
 /* Returns the whole record of an event, from the tree of its kind. */
@@ -129,7 +139,7 @@ struct kv_history_point {
     struct kv_history_chunk *last;
     size_t last_n;
     uint64_t n_events, n_noted, key_writes, key_deletions;
-    uint64_t bytes, versions, new_bytes, new_versions;
+    uint64_t bytes, versions, new_bytes, new_versions, short_bytes, new_short_bytes;
 };
 void kv_history_save(const struct kv_machine_history *history, struct kv_history_point *ret_point);
 /* Forgets what was noted since, after it gave each to fn, newest first. No mark was made, and no
@@ -160,7 +170,7 @@ struct kv_record *kv_history_reader_peek(const struct kv_history_reader *reader,
                                          struct kv_copies *copies);
 void kv_history_reader_next(struct kv_history_reader *reader);
 
-/* Asserts M9 and M10. */
+/* Asserts M9 and M10. `revision` is the newest that it may have. */
 void kv_history_check_invariants(const struct kv_machine_history *history, int64_t revision);
 
 #endif

@@ -38,16 +38,54 @@ static void push_dropped(struct kv_dropped *dropped, uint64_t id)
 static void reclaim_event(struct kv_store *store, struct kv_record *record)
 {
     struct kv_tree *tree = record->is_element ? &store->elements : &store->tree;
+    /* Then the tombstone and the dropped elements stay, for reads of the archive. */
+    const bool is_archived = (record->drops || record->tombstone) &&
+                             record->mod_revision > kv_store_long_base(store) &&
+                             !kv_event_is_short(record, record->older);
 
-    if (record->drops) {
+    if (record->drops && !is_archived) {
         push_dropped(&store->dropped, kv_record_large(record->older).id);
     }
     if (record->older) {
         kv_tree_retire_older(tree, record);
     }
-    if (record->tombstone && kv_tree_remove_record(tree, record)) {
+    if (record->tombstone && !is_archived && kv_tree_remove_record(tree, record)) {
         kv_tree_retire_record(tree, record);
     }
+}
+
+/* Frees an archived event, and what reclaim_event() has left for it. */
+static void reclaim_archived(struct kv_store *store, struct kv_record *event)
+{
+    struct kv_tree *tree = event->is_element ? &store->elements : &store->tree;
+    struct kv_record *kept = event->tombstone ? kv_tree_find(tree, kv_record_key(event)) : NULL;
+
+    if (event->drops) {
+        push_dropped(&store->dropped, kv_record_large(event->older).id);
+    }
+    if (kept && kept->tombstone && kept->mod_revision == event->mod_revision &&
+        kv_tree_remove_record(tree, kept)) {
+        kv_tree_retire_record(tree, kept);
+    }
+    kv_archive_retire(&store->past.archive, event);
+}
+
+/* It follows the history, whose events point to the tombstones and elements. */
+static bool reclaim_archive(struct kv_store *store, size_t n)
+{
+    struct kv_machine_history *events = &store->past.archive.events;
+    const size_t mark = kv_copies_mark(&store->copies);
+
+    n += 2 * events->n_noted;
+    events->n_noted = 0;
+    for (; n > 0 && kv_history_has_dead(events) &&
+           kv_history_first_revision(events) < kv_history_first_revision(&store->history);
+         n--) {
+        reclaim_archived(store, kv_history_take_dead(events));
+        kv_copies_rewind(&store->copies, mark);
+        kv_fiber_step();
+    }
+    return kv_history_has_dead(events);
 }
 
 /* Prefetches what reclaim_event() touches: all of it was last used long ago. */
@@ -155,12 +193,14 @@ bool kv_store_reclaim(struct kv_store *store, size_t n)
     /* More is freed than was made since the last time, or steady writes would fill the memory. */
     const size_t n_made = store->history.n_noted;
     bool history = reclaim_history(store, n + 2 * n_made);
+    bool archive = reclaim_archive(store, n);
     bool elements = reclaim_elements(store, n + n_made);
     bool tree = kv_tree_reclaim(&store->tree, n);
     bool retired = kv_tree_reclaim(&store->elements, n);
     bool scores = kv_tree_reclaim(&store->scores, n);
     bool uses = kv_tree_reclaim(&store->cache.uses, n);
+    bool index = kv_tree_reclaim(&store->past.archive.index, n);
 
     store->history.n_noted = 0;
-    return history || elements || tree || retired || scores || uses;
+    return history || archive || elements || tree || retired || scores || uses || index;
 }

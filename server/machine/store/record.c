@@ -58,7 +58,7 @@ struct kv_record *kv_record_new_living(struct kv_slabs *slabs,
         8 * ((size_t)(numbers[0] != 0) + (numbers[1] != 0) + (numbers[2] != 0) + (numbers[3] != 0));
     const uint16_t short_key_size = key.size < UINT16_MAX ? (uint16_t)key.size : UINT16_MAX;
     const uint64_t long_key_size = key.size < UINT16_MAX ? 0 : key.size;
-    const bool by_redis = life->by_redis;
+    const bool by_redis = life->by_redis, is_short = life->is_short;
     uint8_t *p;
     struct kv_record *record = kv_slabs_alloc(
         slabs, offsetof(struct kv_record, bytes) + key.size + value_size + life_bytes);
@@ -67,6 +67,7 @@ struct kv_record *kv_record_new_living(struct kv_slabs *slabs,
     record->older = NULL;
     record->mod_revision = record->create_revision = 0;
     record->version = long_key_size & KV_VERSION_MAX;
+    record->is_short = is_short;
     record->by_redis = by_redis;
     record->superseded = 0;
     record->short_key_size = short_key_size;
@@ -99,7 +100,8 @@ static int64_t next_number(const uint8_t **p, bool is_there)
 
 struct kv_life kv_record_life(const struct kv_record *record)
 {
-    struct kv_life life = {.by_redis = record && record->by_redis};
+    struct kv_life life = {.by_redis = record && record->by_redis,
+                           .is_short = record && record->is_short};
     const uint8_t *p;
 
     if (record && kv_record_life_bytes(record) > 0) {
@@ -168,6 +170,7 @@ uint64_t kv_record_hash(const struct kv_record *record)
 
 uint64_t kv_record_name_hash(const struct kv_record *record)
 {
-    return kv_xxh3_seeded(
-        record->bytes, kv_record_key_size(record), (uint64_t)record->mod_revision);
+    return kv_xxh3_seeded(record->bytes,
+                          kv_record_key_size(record),
+                          (uint64_t)record->mod_revision << 1 | record->is_short);
 }

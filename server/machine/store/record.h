@@ -29,13 +29,14 @@ enum {
     KV_RECORD_SERIES = 15, /* packed older versions (pack/series.h) */
 };
 
-#define KV_VERSION_MAX ((UINT64_C(1) << 41) - 1)
+#define KV_VERSION_MAX ((UINT64_C(1) << 40) - 1)
 
 struct kv_record {
     struct kv_record *older; /* see kv_record_older() */
     int64_t mod_revision;
     int64_t create_revision;
-    uint64_t version : 41; /* of a key; other records have the size of a long key here */
+    uint64_t version : 40; /* of a key; other records have the size of a long key here */
+    uint64_t is_short : 1; /* its class of history (past/past.h); else it is long */
     uint64_t by_redis : 1;
     uint64_t superseded : 1;      /* a later record of the same revision has replaced it */
     uint64_t short_key_size : 16; /* see kv_record_key_size() */
@@ -65,6 +66,7 @@ struct kv_life {
                               since when it has garbage */
     uint64_t flags;        /* of a string: they mean something to clients alone */
     bool by_redis;         /* a key that was last written through the Redis port */
+    bool is_short;         /* as in the record */
 };
 
 /* Only elements and their indexes have keys that do not fit 16 bits, and they have no version. */
@@ -77,6 +79,25 @@ static inline size_t kv_record_key_size(const struct kv_record *record)
 static inline struct kv_slice kv_record_key(const struct kv_record *record)
 {
     return (struct kv_slice){record->bytes, kv_record_key_size(record)};
+}
+
+static inline bool kv_record_has_same_key(const struct kv_record *a, const struct kv_record *b)
+{
+    return a->is_element == b->is_element && kv_slice_equal(kv_record_key(a), kv_record_key(b));
+}
+
+/* Also tells the class of a version from before short history was turned on. */
+static inline bool kv_record_is_short(const struct kv_record *record)
+{
+    return record->is_short || record->by_redis;
+}
+
+/* An event of a key is long if its new or its replaced live version is. An element has the class of
+ * its event. `older` may be NULL. */
+static inline bool kv_event_is_short(const struct kv_record *record, const struct kv_record *older)
+{
+    return record->is_short &&
+           (record->is_element || !older || older->tombstone || kv_record_is_short(older));
 }
 
 /* Marks the older one (may be NULL) if both are of one revision: it is of the entry being applied,
@@ -218,7 +239,7 @@ static inline size_t kv_record_move_work(const struct kv_record *record)
 /* Of a live record's content, for the state hash. A large collection's tells that of its elements.
  */
 uint64_t kv_record_hash(const struct kv_record *record);
-/* Of its key and mod_revision. */
+/* Of its key, mod_revision and class. */
 uint64_t kv_record_name_hash(const struct kv_record *record);
 
 #endif

@@ -34,6 +34,7 @@ void kv_store_init(struct kv_store *store)
     kv_tree_init(&store->lease_keys, &store->slabs, &store->copies);
     kv_cache_init(&store->cache, &store->slabs, &store->copies);
     kv_history_init(&store->history, &store->tree, &store->elements);
+    kv_past_init(&store->past, &store->slabs, &store->copies);
     kv_sweep_init(&store->sweep);
     kv_arena_init(&store->arena, KV_REPLY_MEMORY_BYTES_MAX);
 }
@@ -41,6 +42,7 @@ void kv_store_init(struct kv_store *store)
 void kv_store_deinit(struct kv_store *store)
 {
     kv_history_deinit(&store->history);
+    kv_past_deinit(&store->past);
     kv_tree_deinit(&store->tree);
     kv_tree_deinit(&store->elements);
     kv_tree_deinit(&store->scores);
@@ -102,11 +104,6 @@ static bool has_passed_too_many(struct kv_store *store)
            kv_store_gives_up(store, store->passed / KV_VERSIONS_PER_ELEMENT);
 }
 
-static bool has_same_key(const struct kv_record *a, const struct kv_record *b)
-{
-    return a->is_element == b->is_element && kv_slice_equal(kv_record_key(a), kv_record_key(b));
-}
-
 /* The next event of the key after the revision has replaced the version that was there. A key with
  * many versions has such an event soon; one that has none soon has few versions since, or many
  * others have changed. Both ways are gone side by side. */
@@ -126,7 +123,7 @@ search(struct kv_store *store, const struct kv_record *newer, int64_t revision)
         KV_ASSERT(at < end);
         event = kv_history_peek(&store->history, at++);
 
-        if (has_same_key(event, newer)) {
+        if (kv_record_has_same_key(event, newer)) {
             return kv_record_older(event, &store->copies);
         }
         kv_copies_rewind(&store->copies, mark);
@@ -139,8 +136,9 @@ search(struct kv_store *store, const struct kv_record *newer, int64_t revision)
     return record;
 }
 
-const struct kv_record *
-kv_store_record_at(struct kv_store *store, const struct kv_record *newest, int64_t revision)
+/* Returns the version at a revision from the history's base on, which may be a tombstone. */
+static const struct kv_record *
+version_at(struct kv_store *store, const struct kv_record *newest, int64_t revision)
 {
     /* A reader on another thread cannot find events by their sequence. */
     const bool may_search = store->is_read && store->history.n_chunks > 0;
@@ -151,14 +149,27 @@ kv_store_record_at(struct kv_store *store, const struct kv_record *newest, int64
         uint64_t n_versions = 0;
 
         if (may_search && ++n > VERSIONS_DIRECT) {
-            record = search(store, record, revision);
-            break;
+            return search(store, record, revision);
         }
         record = kv_record_step_back(record, revision, &store->copies, &n_versions);
         store->passed += may_search ? 1 : n_versions;
         if (has_passed_too_many(store)) {
             return NULL;
         }
+    }
+    return record;
+}
+
+const struct kv_record *
+kv_store_record_at(struct kv_store *store, const struct kv_record *newest, int64_t revision)
+{
+    const int64_t base = store->history.base_revision;
+    const struct kv_record *record = version_at(store, newest, revision > base ? revision : base);
+
+    if (newest && revision < base && (!record || record->mod_revision > revision)) {
+        const struct kv_record *event = kv_archive_next(&store->past.archive, newest, revision);
+
+        return event ? event->older : NULL;
     }
     return record && !record->tombstone ? record : NULL;
 }
@@ -177,6 +188,21 @@ kv_store_get_at(struct kv_store *store, struct kv_slice key, int64_t revision)
     }
     kv_cover_assert(&store->cover, key, KV_TOUCH_LOOK);
     return kv_store_record_at(store, kv_tree_find(&store->tree, key), revision);
+}
+
+int kv_store_refuse_compacted(const struct kv_store *store,
+                              int64_t revision,
+                              int64_t floor,
+                              struct kv_refusal *refusal)
+{
+    refusal->hint.oldest_revision = floor;
+    return kv_error_set(&refusal->error,
+                        KV_COMPACTED,
+                        "revision %" PRId64 " is compacted, the oldest that can be read is %" PRId64
+                        "%s",
+                        revision,
+                        floor,
+                        kv_past_advice(store, floor));
 }
 
 int kv_store_check_revision(const struct kv_store *store,
@@ -199,13 +225,7 @@ int kv_store_check_revision(const struct kv_store *store,
                             store->revision);
     }
     if (revision < store->history.oldest_revision) {
-        refusal->hint.oldest_revision = store->history.oldest_revision;
-        return kv_error_set(&refusal->error,
-                            KV_COMPACTED,
-                            "revision %" PRId64
-                            " is compacted, the oldest that can be read is %" PRId64,
-                            revision,
-                            store->history.oldest_revision);
+        return kv_store_refuse_compacted(store, revision, store->history.oldest_revision, refusal);
     }
     return 0;
 }
@@ -264,14 +284,39 @@ tell_waiters(struct kv_store *store, const struct kv_record *record, const struc
     }
 }
 
-static void commit(struct kv_store *store, struct kv_record *record, bool keeps_collection)
+static void put_version(struct kv_store *store, struct kv_record *record)
 {
-    struct kv_record *older = kv_tree_put(&store->tree, record);
-    bool was_live = older && !older->tombstone;
-
+    record->older = kv_tree_put(&store->tree, record);
     kv_cover_assert(&store->cover, kv_record_key(record), KV_TOUCH_CHANGE);
-    record->older = older;
-    kv_record_supersede(older, record);
+    kv_record_supersede(record->older, record);
+}
+
+/* Gives a new version its class, and notes its event in the zones. A tombstone inherits the class,
+ * and a version without a writer keeps that of its life. */
+static void classify(struct kv_store *store, struct kv_record *record)
+{
+    if (!store->past.has_classes) {
+        record->is_short = 0;
+        return;
+    }
+    if (record->tombstone) {
+        record->is_short = record->older && kv_record_is_short(record->older);
+    } else {
+        record->is_short = store->writer == KV_WRITER_NONE ? kv_record_is_short(record)
+                                                           : kv_writer_is_short(store->writer);
+    }
+    if (kv_event_is_short(record, record->older)) {
+        kv_zones_stamp(store, kv_record_key(record), record->mod_revision);
+    } else {
+        kv_zones_close(store, kv_record_key(record));
+    }
+}
+
+static void count_version(struct kv_store *store, struct kv_record *record, bool keeps_collection)
+{
+    const struct kv_record *older = record->older;
+    const bool was_live = older && !older->tombstone;
+
     if (!record->tombstone) {
         if (store->writer != KV_WRITER_NONE) {
             record->by_redis = store->writer == KV_WRITER_REDIS;
@@ -313,6 +358,22 @@ static void commit(struct kv_store *store, struct kv_record *record, bool keeps_
     kv_fiber_step_by(record->value_size / KV_FIBER_STEP_BYTES);
 }
 
+static void commit(struct kv_store *store, struct kv_record *record, bool keeps_collection)
+{
+    put_version(store, record);
+    classify(store, record);
+    count_version(store, record, keeps_collection);
+}
+
+/* A large collection leaves this key. Short events of its new key may cut the elements that earlier
+ * revisions of this one have. */
+static void note_departure(struct kv_store *store, const struct kv_record *record)
+{
+    if (record->is_large && store->past.has_classes) {
+        kv_zones_stamp(store, kv_record_key(record), store->revision + 1);
+    }
+}
+
 void kv_store_commit(struct kv_store *store, struct kv_record *record)
 {
     commit(store, record, false);
@@ -347,6 +408,7 @@ void kv_store_rename(struct kv_store *store, const struct kv_record *record, str
 
     commit(store, new_tombstone(store, kv_record_key(record)), true);
     commit(store, renamed, false);
+    note_departure(store, record);
 }
 
 void kv_store_exchange(struct kv_store *store, const struct kv_record *a, const struct kv_record *b)
@@ -355,11 +417,14 @@ void kv_store_exchange(struct kv_store *store, const struct kv_record *a, const 
 
     commit(store, kv_store_begin_copy(store, a, kv_record_key(b), &life_of_a), true);
     commit(store, kv_store_begin_copy(store, b, kv_record_key(a), &life_of_b), true);
+    note_departure(store, a);
+    note_departure(store, b);
 }
 
 void kv_store_reload(struct kv_store *store, struct kv_record *record, bool drops)
 {
-    commit(store, record, !drops);
+    put_version(store, record);
+    count_version(store, record, !drops);
 }
 
 int kv_wrong_type(struct kv_refusal *refusal,

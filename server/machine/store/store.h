@@ -18,6 +18,7 @@
 #include "server/machine/store/notices.h"
 #include "server/machine/store/pack/sweep.h"
 #include "server/machine/store/pack/weight.h"
+#include "server/machine/store/past/past.h"
 #include "server/machine/store/quotas.h"
 #include "server/machine/store/tree/tree.h"
 
@@ -45,8 +46,14 @@ enum {
     KV_HELD_KEY_BYTES = 64,      /* more for a key: its notices, or its place in a reply */
 };
 
-/* The origin of a change. Expiry and loading have none, and leave by_redis as it is. */
-enum kv_writer { KV_WRITER_NONE, KV_WRITER_REDIS, KV_WRITER_OTHER };
+/* The origin of a change. Expiry and loading have none, and leave by_redis and the class as they
+ * are. */
+enum kv_writer { KV_WRITER_NONE, KV_WRITER_REDIS, KV_WRITER_SHORT, KV_WRITER_OTHER };
+
+static inline bool kv_writer_is_short(enum kv_writer writer)
+{
+    return writer == KV_WRITER_REDIS || writer == KV_WRITER_SHORT;
+}
 
 struct kv_elements_index;
 struct kv_moves;
@@ -63,6 +70,7 @@ struct kv_store {
     struct kv_tree fields;
     struct kv_tree lease_keys;
     struct kv_machine_history history;
+    struct kv_past past;
     struct kv_sweep sweep;
     struct kv_deletions deletions;
     struct kv_dropped dropped;
@@ -127,6 +135,35 @@ void *kv_store_alloc(struct kv_store *store, size_t size);
 void *
 kv_store_grow(struct kv_store *store, void *array, size_t n, size_t *capacity, size_t item_size);
 
+/* --- history of both classes --- */
+/* Returns the oldest revision of the long history. */
+static inline int64_t kv_store_long_oldest(const struct kv_store *store)
+{
+    return kv_archive_is_used(&store->past.archive) ? store->past.archive.events.oldest_revision
+                                                    : store->history.oldest_revision;
+}
+/* Returns the revision after which all long events are kept. */
+static inline int64_t kv_store_long_base(const struct kv_store *store)
+{
+    return kv_archive_is_used(&store->past.archive) ? store->past.archive.events.base_revision
+                                                    : store->history.base_revision;
+}
+/* Returns what the events cost that reads can see. */
+static inline uint64_t kv_store_history_bytes(const struct kv_store *store)
+{
+    return store->history.bytes + store->past.archive.events.bytes;
+}
+/* Returns what the events of the oldest revision cost, which only watches see. */
+static inline uint64_t kv_store_oldest_bytes(const struct kv_store *store)
+{
+    return store->history.oldest_bytes + store->past.archive.events.oldest_bytes;
+}
+/* Returns the number of replaced values that reads can see. */
+static inline uint64_t kv_store_versions(const struct kv_store *store)
+{
+    return store->history.versions + store->past.archive.events.versions;
+}
+
 /* --- reading: any record may be a copy (pack/copies.h), so addresses tell nothing --- */
 /* Live now, or NULL. */
 struct kv_record *kv_store_get(const struct kv_store *store, struct kv_slice key);
@@ -137,13 +174,16 @@ const struct kv_record *
 kv_store_get_at(struct kv_store *store, struct kv_slice key, int64_t revision);
 /* As kv_record_at() for a command: the versions that it passes over become work with the next
  * kv_store_work(). All nodes pass over the same ones, because none is behind the oldest revision. A
- * read passes over fewer where the event log leads to the version sooner. */
+ * read passes over fewer where the event log leads to the version sooner. Before the
+ * history's base revision, the answer is right only from the key's floor on (past/past.h). */
 const struct kv_record *
 kv_store_record_at(struct kv_store *store, const struct kv_record *newest, int64_t revision);
 /* A tombstone that no read can see, whether its memory is there still or not. */
 static inline bool kv_store_is_dead(const struct kv_store *store, const struct kv_record *record)
 {
-    return record->tombstone && record->mod_revision <= store->history.oldest_revision;
+    return record->tombstone &&
+           record->mod_revision <=
+               (record->is_short ? store->history.oldest_revision : kv_store_long_oldest(store));
 }
 /* The present state is that of the revision; within a transaction that has changed something it is
  * not. */
@@ -151,10 +191,25 @@ static inline bool kv_store_is_now(const struct kv_store *store, int64_t revisio
 {
     return revision == store->revision && !store->changed;
 }
-/* 0, KV_INVALID, KV_COMPACTED or KV_FUTURE_REVISION. */
+/* KV_COMPACTED: the revision is before the floor of what is read. */
+int kv_store_refuse_compacted(const struct kv_store *store,
+                              int64_t revision,
+                              int64_t floor,
+                              struct kv_refusal *refusal) KV_MUST_CHECK;
+/* For a read of any keys. 0, KV_INVALID, KV_COMPACTED or KV_FUTURE_REVISION. */
 int kv_store_check_revision(const struct kv_store *store,
                             int64_t revision,
                             struct kv_refusal *refusal) KV_MUST_CHECK;
+/* The same for a read of one key. */
+static inline int kv_store_check_key_at(struct kv_store *store,
+                                        struct kv_slice key,
+                                        int64_t revision,
+                                        struct kv_refusal *refusal)
+{
+    const struct kv_key_span span = kv_span_of_key(key);
+
+    return revision == 0 ? 0 : kv_past_check(store, &span, revision, refusal);
+}
 /* Counts the elements that the command touches, and the versions that it passed over. KV_TOO_LARGE:
  * more than work_max. Each element also holds memory for its structs, as kv_held_check() tells. */
 int kv_store_work(struct kv_store *store, uint64_t n, struct kv_refusal *refusal) KV_MUST_CHECK;

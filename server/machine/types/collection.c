@@ -18,6 +18,7 @@ start(struct kv_collection *collection, struct kv_store *store, enum kv_machine_
     collection->revision = 0;
     collection->record = NULL;
     collection->is_large = false;
+    collection->has_new_id = false;
     collection->changed = false;
     collection->expires = false;
     collection->life = (struct kv_life){0};
@@ -43,7 +44,7 @@ int kv_collection_open(struct kv_store *store,
                        struct kv_collection *ret_collection)
 {
     const struct kv_record *record;
-    int status = kv_store_check_revision(store, revision, refusal);
+    int status = kv_store_check_key_at(store, key, revision, refusal);
 
     if (status != 0) {
         return status;
@@ -174,6 +175,7 @@ struct kv_packed kv_collection_enlarge(struct kv_collection *collection)
 
     KV_ASSERT(collection->revision == 0 && !collection->is_large);
     collection->is_large = true;
+    collection->has_new_id = true;
     collection->changed = true;
     collection->large = (struct kv_large){.id = ++collection->store->last_collection_id};
     collection->packed = (struct kv_packed){.type = collection->type};
@@ -220,6 +222,17 @@ const struct kv_record *kv_element_find(struct kv_collection *collection, struct
         collection, kv_tree_find(&collection->store->elements, kv_element_key(collection, name)));
 }
 
+/* A change of elements is short only if the key's event is short too, or if no earlier revision has
+ * the collection. So the key alone stamps its zone. */
+static bool is_change_short(const struct kv_collection *collection)
+{
+    const struct kv_store *store = collection->store;
+
+    return store->past.has_classes && store->writer != KV_WRITER_OTHER &&
+           (collection->life.is_short || collection->life.by_redis ||
+            (collection->has_new_id && store->writer != KV_WRITER_NONE));
+}
+
 const struct kv_record *kv_element_commit(struct kv_collection *collection,
                                           struct kv_record *record)
 {
@@ -228,6 +241,7 @@ const struct kv_record *kv_element_commit(struct kv_collection *collection,
     const bool was_live = older && !older->tombstone;
 
     record->older = older;
+    record->is_short = is_change_short(collection);
     kv_record_supersede(older, record);
     if (!record->tombstone) {
         collection->large.count++;

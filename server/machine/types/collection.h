@@ -26,6 +26,7 @@ struct kv_collection {
     int64_t revision;               /* that is read; 0: now */
     const struct kv_record *record; /* NULL: the key is absent */
     bool is_large;
+    bool has_new_id; /* the running command has made it large */
     bool changed;
     bool expires;            /* its commit is an end of time */
     struct kv_life life;     /* of the next record */

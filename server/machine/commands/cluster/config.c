@@ -1,5 +1,6 @@
 /* Commands on the settings. */
 #include "server/machine/commands/command.h"
+#include "server/machine/state/retention.h"
 
 static Kv__ConfigEntry *make_entry(struct kv_machine *machine, const struct kv_setting *setting)
 {
@@ -102,6 +103,7 @@ int kv_run_config_set(struct kv_machine *machine,
         kv_settings_set_text(&machine->settings, setting, kv_slice_of_proto(command->text));
     } else if (is_done) {
         kv_settings_change(&machine->settings, setting, command->value, !command->at_bootstrap);
+        kv_retention_follow_setting(machine);
     }
     KV_ANSWER(answer, CONFIG_SET, config_set, config_set);
     return 0;

@@ -51,7 +51,7 @@ static void renew_leases(struct kv_machine *machine)
 static void move_revision(struct kv_machine *machine, int64_t revision)
 {
     machine->store.revision = revision;
-    kv_history_compact(&machine->store.history, revision, kv_machine_keeps_oldest_events(machine));
+    kv_past_compact(&machine->store, revision, kv_machine_keeps_oldest_events(machine));
     kv_deletions_forget_before(&machine->store.deletions, revision);
     machine->topics.lost_until = revision - 1;
     machine->topics.losses++;

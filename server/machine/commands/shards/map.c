@@ -517,7 +517,7 @@ static int repair(struct kv_machine *machine, ProtobufCBinaryData slots, struct 
     kv_wait_end_moved(machine);
     /* As after a takeover: the past of these slots was hidden. */
     if (gains) {
-        kv_history_compact(&store->history, store->revision, false);
+        kv_past_compact(store, store->revision, false);
         kv_deletions_forget_before(&store->deletions, store->revision + 1);
     }
     return 0;

@@ -94,7 +94,9 @@ static bool add_changed_elements(struct maker *maker, const struct kv_record *ke
     const size_t mark = kv_copies_mark(&store->copies);
     const uint64_t id = kv_record_large(key).id, end = maker->at.records;
     const struct kv_elements_index *index =
-        end > store->elements_direct ? kv_elements_index_of(store, first, key->mod_revision) : NULL;
+        end > store->elements_direct
+            ? kv_elements_index_of(store, &store->history, first, key->mod_revision)
+            : NULL;
     uint64_t offset =
         index ? kv_elements_index_begin(index, id, maker->at.elements) : maker->at.elements;
 

@@ -249,7 +249,7 @@ static void take_over(struct kv_machine *machine)
     struct kv_store *store = &machine->store;
 
     kv_machine_count_revision(machine);
-    kv_history_compact(&store->history, store->revision, false);
+    kv_past_compact(store, store->revision, false);
     kv_deletions_forget_before(&store->deletions, store->revision + 1);
     kv_move_close(store, KV__MOVE_OUTCOME__MOVE_TAKEN);
 }

@@ -53,7 +53,7 @@ static int get_counter(struct kv_machine *machine,
                        struct kv_answer *answer)
 {
     const struct kv_record *record;
-    int status = kv_store_check_revision(&machine->store, revision, &answer->refusal);
+    int status = kv_store_check_key_at(&machine->store, key, revision, &answer->refusal);
 
     if (status != 0) {
         return status;

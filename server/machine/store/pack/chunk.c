@@ -7,7 +7,7 @@
 
 /* A cell that says nothing about its event repeats the one before, which takes the fewest bits. */
 enum place_column { IS_NAME, NAME_ROW, RECORD_INDEX, SERIES_ROW, PLACE_COLUMNS };
-enum name_column { REVISION, IS_ELEMENT, IS_LARGE, SUPERSEDED, WORDS };
+enum name_column { REVISION, IS_ELEMENT, IS_LARGE, SUPERSEDED, IS_SHORT, WORDS };
 
 enum {
     SERIES_ROWS_MIN = 5, /* fewer versions take less memory as records */
@@ -91,6 +91,7 @@ copy_name(const struct kv_table *names, size_t row, struct kv_copies *copies)
 
     kv_table_numbers(names, row, numbers);
     *name = (struct kv_record){.mod_revision = (int64_t)numbers[REVISION],
+                               .is_short = numbers[IS_SHORT] & 1,
                                .superseded = numbers[SUPERSEDED] & 1,
                                .is_element = numbers[IS_ELEMENT] & 1,
                                .is_large = numbers[IS_LARGE] & 1,
@@ -253,6 +254,7 @@ static struct kv_table *pack_names(const struct packer *packer)
         kv_table_set_number(&draft, row, IS_ELEMENT, record->is_element);
         kv_table_set_number(&draft, row, IS_LARGE, record->is_large);
         kv_table_set_number(&draft, row, SUPERSEDED, record->superseded);
+        kv_table_set_number(&draft, row, IS_SHORT, record->is_short);
         kv_table_set_text(&draft, row, 0, kv_slice_of(record->bytes, size));
         for (size_t i = 0; i < n_words; i++) {
             kv_table_set_number(

@@ -30,6 +30,7 @@ enum flag {
     SUPERSEDED,
     DROPS,
     IS_ELEMENT,
+    IS_SHORT,
     HAS_AGE, /* only keys have a create_revision */
 };
 
@@ -41,7 +42,8 @@ static uint64_t flags_of(const struct kv_record *r)
                       r->is_large << IS_LARGE | r->has_lease << HAS_LEASE |
                       r->has_fields << HAS_FIELDS | r->has_flags << HAS_FLAGS |
                       r->superseded << SUPERSEDED | r->drops << DROPS |
-                      r->is_element << IS_ELEMENT | (r->create_revision != 0) << HAS_AGE);
+                      r->is_element << IS_ELEMENT | r->is_short << IS_SHORT |
+                      (r->create_revision != 0) << HAS_AGE);
 }
 
 /* Returns how many strings make up the whole value, or 0. */
@@ -176,6 +178,7 @@ static void unpack(const struct kv_table *pack, size_t row, struct kv_record *re
     record->create_revision =
         flags >> HAS_AGE & 1 ? (int64_t)(numbers[MOD_REVISION] - numbers[AGE]) : 0;
     record->version = numbers[VERSION] & KV_VERSION_MAX;
+    record->is_short = flags >> IS_SHORT & 1;
     record->by_redis = flags >> BY_REDIS & 1;
     record->superseded = flags >> SUPERSEDED & 1;
     record->short_key_size = (uint16_t)key_size;

@@ -246,6 +246,8 @@ static struct row row_of(unsigned command)
         LEVEL(LOGIN, NOTHING, "");
         LEVEL(SESSION_PARK, NOTHING, "");
         LEVEL(CACHE_USE, NOTHING, "");
+        LEVEL(HISTORY_HOLD, NOTHING, "");
+        LEVEL(REVISION_AT, LOGIN, "");
         LEVEL(RESTORED, NOTHING, "");
     default:
         return row_of_collections(command);

@@ -1,0 +1,46 @@
+/* How much history is kept: the budgets of short and long events (docs/internals/history.md). */
+#ifndef KV_MACHINE_RETENTION_H
+#define KV_MACHINE_RETENTION_H
+
+#include "proto/kv.pb-c.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct kv_key_span;
+struct kv_machine;
+
+enum { KV_SHORT_HISTORY_VERSION = 12 }; /* short-history and holds exist, and marks have dates */
+
+/* Takes up a change of the setting short-history. */
+void kv_retention_follow_setting(struct kv_machine *machine);
+/* Ends an entry: marks its revisions, and cuts what is over a limit. */
+void kv_retention_end_entry(struct kv_machine *machine);
+/* Cuts the short history up to the revision, by whole marks and despite holds. */
+void kv_retention_cut_short(struct kv_machine *machine, int64_t revision);
+/* Returns the cluster time at which an entry can cut short history; INT64_MAX: none must. */
+int64_t kv_retention_due_ms(const struct kv_machine *machine);
+/* Returns the Unix time of the newest entry; 0: unknown, or history has no dates yet. */
+int64_t kv_retention_date(const struct kv_machine *machine);
+
+/* --- for the node --- */
+/* Of a range of keys. */
+struct kv_machine_floor {
+    int64_t oldest_revision; /* that can be read */
+    int64_t start_revision;  /* the lowest that a watch can begin at */
+    const char *advice;      /* ends the message of COMPACTED */
+};
+struct kv_machine_floor kv_machine_floor_of(const struct kv_machine *machine,
+                                            const struct kv_key_span *span);
+struct kv_machine_floor kv_machine_floor_of_range(const struct kv_machine *machine,
+                                                  const Kv__KeyRange *range);
+/* Tells whether short history has more than half of its budget, so that readers need holds. */
+bool kv_machine_wants_holds(const struct kv_machine *machine);
+/* Tells whether the short budget can raise the floor of the span. */
+bool kv_machine_is_open(const struct kv_machine *machine, const struct kv_key_span *span);
+/* Returns the lowest revision that is held, or INT64_MAX. */
+int64_t kv_machine_held_revision(const struct kv_machine *machine);
+/* Returns the lowest revision that reads have needed from open zones since the last call, or 0. */
+int64_t kv_machine_take_needed_revision(struct kv_machine *machine);
+
+#endif

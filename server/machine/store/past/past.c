@@ -1,0 +1,136 @@
+#include "server/machine/store/past/past.h"
+
+#include "server/machine/store/store.h"
+
+enum { WORK_PER_ENTRY = 4096 };
+
+void kv_past_init(struct kv_past *past, struct kv_slabs *slabs, struct kv_copies *copies)
+{
+    *past = (struct kv_past){.short_bytes_min = KV_SHORT_HISTORY_BYTES_MIN,
+                             .work_per_entry = WORK_PER_ENTRY};
+    kv_archive_init(&past->archive, slabs, copies);
+    kv_zones_init(&past->zones);
+}
+
+void kv_past_deinit(struct kv_past *past)
+{
+    kv_archive_deinit(&past->archive);
+    kv_zones_deinit(&past->zones);
+}
+
+static int64_t clamp(int64_t revision, int64_t low, int64_t high)
+{
+    return revision < low ? low : revision > high ? high : revision;
+}
+
+/* Returns the revision of the span's newest short event, held between `low` and `high`. */
+static int64_t floor_between(const struct kv_store *store,
+                             const struct kv_key_span *span,
+                             int64_t low,
+                             int64_t high)
+{
+    return low < high ? clamp(kv_zones_sum(&store->past.zones, span).revision, low, high) : high;
+}
+
+int64_t kv_past_floor(const struct kv_store *store, const struct kv_key_span *span)
+{
+    return floor_between(store, span, kv_store_long_oldest(store), store->history.oldest_revision);
+}
+
+int64_t kv_past_base(const struct kv_store *store, const struct kv_key_span *span)
+{
+    return floor_between(store, span, kv_store_long_base(store), store->history.base_revision);
+}
+
+bool kv_past_is_open(const struct kv_store *store, const struct kv_key_span *span)
+{
+    return store->past.has_classes && kv_zones_sum(&store->past.zones, span).has_open;
+}
+
+/* The Redis, Memcached and DynamoDB APIs go on without history. */
+void kv_past_need(struct kv_store *store, const struct kv_key_span *span, int64_t revision)
+{
+    if (store->is_read && !kv_writer_is_short(store->writer) &&
+        revision >= store->history.base_revision && kv_past_is_open(store, span)) {
+        kv_past_keep_lowest(&store->past, revision);
+    }
+}
+
+const char *kv_past_advice(const struct kv_store *store, int64_t floor)
+{
+    return floor > kv_store_long_oldest(store)
+               ? "; writes of Redis, Memcached and DynamoDB clients have a short history, unless "
+                 "the setting short-history is 0"
+               : "";
+}
+
+int kv_past_check(struct kv_store *store,
+                  const struct kv_key_span *span,
+                  int64_t revision,
+                  struct kv_refusal *refusal)
+{
+    int64_t floor;
+
+    if (revision <= 0 || revision > store->revision) {
+        return kv_store_check_revision(store, revision, refusal);
+    }
+    floor = kv_past_floor(store, span);
+    if (revision < floor) {
+        return kv_store_refuse_compacted(store, revision, floor, refusal);
+    }
+    kv_past_need(store, span, revision);
+    return 0;
+}
+
+const struct kv_record *
+kv_past_older(struct kv_store *store, const struct kv_record *record, int64_t floor)
+{
+    const int64_t oldest = store->history.oldest_revision;
+    const struct kv_archive *archive = &store->past.archive;
+    const struct kv_record *older;
+
+    if (record->mod_revision > oldest) {
+        older = kv_record_older(record, &store->copies);
+    } else {
+        const struct kv_record *event = kv_archive_next(archive, record, record->mod_revision - 1);
+
+        older = event ? event->older : NULL;
+    }
+    /* A tombstone that has left the history may be freed. The archive has its event. */
+    if (floor == oldest || (older && (!older->tombstone || older->mod_revision > oldest))) {
+        return older;
+    }
+    older = kv_archive_last(archive, record, record->mod_revision - 1);
+    return older && older->tombstone && older->mod_revision > floor ? older : NULL;
+}
+
+int64_t kv_past_date_of(const struct kv_store *store, int64_t revision)
+{
+    const bool is_archived = revision <= store->history.oldest_revision;
+
+    return kv_history_date_of(is_archived ? &store->past.archive.events : &store->history,
+                              revision);
+}
+
+bool kv_past_revision_at(const struct kv_store *store,
+                         int64_t unix_ms,
+                         struct kv_history_mark *ret_mark)
+{
+    const int64_t undated_ms = store->past.undated_until_ms;
+
+    return kv_history_mark_by(&store->history, unix_ms, undated_ms, ret_mark) ||
+           (kv_archive_is_used(&store->past.archive) &&
+            kv_history_mark_by(&store->past.archive.events, unix_ms, undated_ms, ret_mark));
+}
+
+void kv_past_compact(struct kv_store *store, int64_t revision, bool keeps_oldest)
+{
+    struct kv_archive *archive = &store->past.archive;
+
+    if (revision > store->history.oldest_revision) {
+        kv_archive_abandon(archive);
+    } else if (kv_archive_is_used(archive)) {
+        kv_history_compact(&archive->events, revision, keeps_oldest);
+    }
+    kv_history_compact(&store->history, revision, keeps_oldest);
+}
