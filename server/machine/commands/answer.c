@@ -88,9 +88,8 @@ void kv_add_outcome(struct kv_answer *answer, enum kv_outcome outcome)
 
 /* A read on trial leaves a large copy to the read worker, and gets no bytes. */
 static struct kv_slice
-copy_pages(struct kv_store *store, const struct kv_record *record, size_t offset, size_t size)
+copy_pages(struct kv_store *store, const struct kv_string *string, size_t offset, size_t size)
 {
-    const struct kv_string string = {.record = record, .size = kv_record_length(record)};
     uint8_t *bytes;
 
     if (kv_store_gives_up(store, size / (KV_READ_BYTES / KV_READ_ELEMENTS))) {
@@ -99,8 +98,14 @@ copy_pages(struct kv_store *store, const struct kv_record *record, size_t offset
     kv_store_count_pages(store, size);
     store->held.scratch_bytes += size;
     bytes = kv_store_alloc(store, size);
-    kv_string_copy(store, &string, offset, size, bytes);
+    kv_string_copy(store, string, offset, size, bytes);
     return kv_slice_of(bytes, size);
+}
+
+static struct kv_slice listed_text(struct kv_store *store, const struct kv_string *string)
+{
+    return kv_string_is_paged(string) ? copy_pages(store, string, 0, kv_listed_size(string->record))
+                                      : kv_slice_of(string->flat, string->size);
 }
 
 void kv_key_value_fill(struct kv_machine *machine,
@@ -115,9 +120,9 @@ void kv_key_value_fill(struct kv_machine *machine,
     kv__key_value__init(kv);
     kv->key = kv_proto_of_slice(key);
     if (!keys_only && record->type == KV_MACHINE_TYPE_STRING) {
-        kv->value = kv_proto_of_slice(
-            record->is_large ? copy_pages(&machine->store, record, 0, kv_listed_size(record))
-                             : value);
+        const struct kv_string string = kv_string_open(&machine->store, record);
+
+        kv->value = kv_proto_of_slice(listed_text(&machine->store, &string));
     }
     kv->type = (Kv__Type)record->type;
     kv->create_revision = record->create_revision;
@@ -139,8 +144,7 @@ bool kv_record_string(struct kv_machine *machine,
     char *digits;
 
     if (record->type == KV_MACHINE_TYPE_STRING) {
-        *ret_string = (struct kv_string){
-            record, record->is_large ? NULL : value.data, kv_record_length(record)};
+        *ret_string = kv_string_open(&machine->store, record);
         return true;
     }
     if (record->type != KV_MACHINE_TYPE_COUNTER || kv_machine_version(machine) < 7) {
@@ -158,7 +162,7 @@ int kv_string_part(struct kv_machine *machine,
                    struct kv_answer *answer,
                    struct kv_slice *part)
 {
-    if (!kv_record_is_paged(string->record)) {
+    if (!kv_string_is_paged(string)) {
         part->data = string->flat ? string->flat + offset : NULL;
         return 0;
     }
@@ -169,7 +173,7 @@ int kv_string_part(struct kv_machine *machine,
     if (kv_held_check(&machine->store.held, part->size, &answer->refusal) != 0) {
         return KV_TOO_LARGE;
     }
-    *part = copy_pages(&machine->store, string->record, offset, part->size);
+    *part = copy_pages(&machine->store, string, offset, part->size);
     return 0;
 }
 
@@ -191,8 +195,7 @@ bool kv_record_text(struct kv_machine *machine,
     if (!kv_record_string(machine, record, &string)) {
         return false;
     }
-    *ret_text = record->is_large ? copy_pages(&machine->store, record, 0, kv_listed_size(record))
-                                 : kv_slice_of(string.flat, string.size);
+    *ret_text = listed_text(&machine->store, &string);
     return true;
 }
 

@@ -302,6 +302,10 @@ void kv_put_string(struct kv_machine *machine,
                    struct kv_slice key,
                    struct kv_slice value,
                    const struct kv_life *life);
+/* Commits the next version of a live key of any type, with the same value. */
+void kv_put_same_value(struct kv_machine *machine,
+                       const struct kv_record *record,
+                       const struct kv_life *life);
 
 /* --- hash.c --- */
 struct kv_collection;

@@ -165,7 +165,7 @@ order_of_value(struct kv_machine *machine, const struct kv_string *string, struc
 {
     const struct kv_string operand = kv_string_of(value);
 
-    if (kv_record_is_paged(string->record)) {
+    if (kv_string_is_paged(string)) {
         kv_store_count_pages(&machine->store, kv_min_size(string->size, value.size));
     }
     return kv_string_compare(&machine->store, string, &operand);

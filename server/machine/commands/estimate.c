@@ -40,7 +40,10 @@ static uint64_t
 estimate_copy(const struct kv_machine *machine, ProtobufCBinaryData key, uint64_t least)
 {
     const struct kv_record *record = kv_store_peek(&machine->store, kv_slice_of_proto(key));
-    const uint64_t size = record && record->value_size > least ? record->value_size : least;
+    const uint64_t flat = kv_record_is_shared(record) ? kv_record_length(record)
+                          : record                    ? record->value_size
+                                                      : 0;
+    const uint64_t size = flat > least ? flat : least;
 
     return (size < KV_VALUE_BYTES_MAX ? size : KV_VALUE_BYTES_MAX) / ELEMENT_BYTES;
 }

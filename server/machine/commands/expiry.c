@@ -115,8 +115,7 @@ change_life(struct kv_machine *machine, const struct kv_record *record, const st
         kv_store_delete(&machine->store, kv_record_key(record));
         return true;
     }
-    kv_store_commit(&machine->store,
-                    kv_store_begin_copy(&machine->store, record, kv_record_key(record), life));
+    kv_put_same_value(machine, record, life);
     return true;
 }
 

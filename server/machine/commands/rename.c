@@ -60,6 +60,28 @@ int kv_run_type(struct kv_machine *machine, const Kv__Request *request, struct k
     return 0;
 }
 
+/* Tells whether a version with the same value makes this flat string a shared one. Keys of other
+ * protocols stay flat: the renaming of a large collection shortens the history of its range. */
+static bool is_worth_sharing(const struct kv_machine *machine, const struct kv_record *record)
+{
+    return record->value_size > KV_COPIED_STRING_BYTES_MAX &&
+           record->type == KV_MACHINE_TYPE_STRING && record->by_redis &&
+           kv_machine_version(machine) >= KV_SHARED_STRINGS_VERSION;
+}
+
+void kv_put_same_value(struct kv_machine *machine,
+                       const struct kv_record *record,
+                       const struct kv_life *life)
+{
+    struct kv_store *store = &machine->store;
+
+    if (is_worth_sharing(machine, record)) {
+        kv_string_share(store, record, kv_record_key(record), life);
+    } else {
+        kv_store_commit(store, kv_store_begin_copy(store, record, kv_record_key(record), life));
+    }
+}
+
 /* The record that gets, or lends its value to, the name `to`. */
 static int find_source(const struct kv_machine *machine,
                        struct kv_slice key,
@@ -152,6 +174,28 @@ static int copy_large(struct kv_machine *machine,
     return 0;
 }
 
+/* Two keys never share an element, so the copy of a shared string is flat. */
+static int copy_key(struct kv_machine *machine,
+                    const struct kv_record *record,
+                    const Kv__Copy *command,
+                    struct kv_answer *answer)
+{
+    struct kv_store *store = &machine->store;
+    const struct kv_slice to = kv_slice_of_proto(command->to);
+    const struct kv_life life = life_of_copy(command, record);
+    const struct kv_string shared =
+        kv_record_is_shared(record) ? kv_string_open(store, record) : (struct kv_string){0};
+
+    if (shared.flat) {
+        kv_put_string(machine, to, kv_slice_of(shared.flat, shared.size), &life);
+    } else if (record->is_large) {
+        return copy_large(machine, record, command, answer);
+    } else {
+        kv_store_commit(store, kv_store_begin_copy(store, record, to, &life));
+    }
+    return 0;
+}
+
 /* A move finds the elements of a new key among the changes, so they are copied for it. */
 static int rename_key(struct kv_machine *machine,
                       const struct kv_record *record,
@@ -160,12 +204,19 @@ static int rename_key(struct kv_machine *machine,
 {
     struct kv_store *store = &machine->store;
 
+    if (is_worth_sharing(machine, record)) {
+        const struct kv_life life = kv_record_life(record);
+
+        kv_store_delete(store, kv_record_key(record));
+        kv_string_share(store, record, to, &life);
+        return 0;
+    }
     if (!record->is_large || !kv_moves_has_key(store, KV_MOVE_SENDING, to)) {
         kv_store_rename(store, record, to);
         return 0;
     }
     KV_REACHED("move-rename-copies");
-    if (copy_large(
+    if (copy_key(
             machine, record, &(Kv__Copy){.to = kv_proto_of_slice(to), .keep_life = true}, answer) !=
         0) {
         answer->refusal.hint.limit = (char *)(uintptr_t) "move";
@@ -212,12 +263,8 @@ int kv_run_copy(struct kv_machine *machine, const Kv__Request *request, struct k
         status = kv_access_check_lease(
             machine, request, kv_record_life(record).lease_id, &answer->refusal.error);
     }
-    if (status == 0 && !is_same && record->is_large) {
-        status = copy_large(machine, record, command, answer);
-    } else if (status == 0 && !is_same) {
-        const struct kv_life life = life_of_copy(command, record);
-
-        kv_store_commit(&machine->store, kv_store_begin_copy(&machine->store, record, to, &life));
+    if (status == 0 && !is_same) {
+        status = copy_key(machine, record, command, answer);
     }
     if (status != 0) {
         return status;
@@ -240,8 +287,7 @@ int kv_run_touch(struct kv_machine *machine, const Kv__Request *request, struct 
         if (record) {
             const struct kv_life life = kv_record_life(record);
 
-            kv_store_commit(&machine->store,
-                            kv_store_begin_copy(&machine->store, record, key, &life));
+            kv_put_same_value(machine, record, &life);
             count++;
             status = kv_machine_check_written(machine, 0, answer);
         }

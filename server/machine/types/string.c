@@ -26,6 +26,9 @@ bool kv_paged_head_is_sound(struct kv_slice value)
 
 bool kv_page_is_sound(size_t name_size, struct kv_slice value)
 {
+    if (name_size == 0) {
+        return value.size > KV_COPIED_STRING_BYTES_MAX && value.size <= KV_VALUE_BYTES_MAX;
+    }
     return name_size == KV_PAGE_NAME_BYTES && value.size > 0 && value.size <= KV_PAGE_BYTES &&
            value.data[value.size - 1] != 0;
 }
@@ -42,6 +45,24 @@ static size_t offset_of_page(const struct kv_record *page)
 
 /* ---------------------------------------------------------------- reading */
 
+struct kv_string kv_string_open(const struct kv_store *store, const struct kv_record *record)
+{
+    struct kv_string string = {.record = record, .size = kv_record_length(record)};
+    const struct kv_record *holder = record->is_large ? NULL : record;
+
+    if (kv_record_is_shared(record)) {
+        uint8_t key[KV_COLLECTION_ID_BYTES];
+
+        kv_put_u64_be(key, kv_record_large(record).id);
+        holder = kv_tree_find(&store->elements, kv_slice_of(key, sizeof key));
+    }
+    /* A snapshot may have lied about the size. Such a string has no pages, and reads as zeros. */
+    if (holder && holder->value_size == string.size) {
+        string.flat = kv_record_value(holder).data;
+    }
+    return string;
+}
+
 void kv_string_seek(struct kv_store *store,
                     const struct kv_string *string,
                     size_t from,
@@ -56,7 +77,7 @@ void kv_string_seek(struct kv_store *store,
     ret_cursor->from = from;
     ret_cursor->mark = kv_copies_mark(&store->copies);
     ret_cursor->to = kv_min_size(to, string->size);
-    if (kv_record_is_paged(string->record)) {
+    if (kv_string_is_paged(string)) {
         kv_put_u64_be(key, kv_record_large(string->record).id);
         kv_page_name(key + KV_COLLECTION_ID_BYTES, from);
         kv_tree_seek(&store->elements, kv_slice_of(key, sizeof key), &ret_cursor->tree);
@@ -92,7 +113,7 @@ bool kv_string_next(struct kv_string_cursor *cursor)
     const struct kv_string *string = cursor->string;
     struct kv_store *store = cursor->store;
 
-    if (!kv_record_is_paged(string->record)) {
+    if (!kv_string_is_paged(string)) {
         return take_piece(cursor, 0, kv_slice_of(string->flat, string->size));
     }
     while (cursor->from < cursor->to) {
@@ -178,7 +199,7 @@ int kv_string_compare(struct kv_store *store, const struct kv_string *a, const s
     uint8_t block_a[BLOCK_BYTES], block_b[BLOCK_BYTES];
     int order = 0;
 
-    if (!kv_record_is_paged(a->record) && !kv_record_is_paged(b->record)) {
+    if (!kv_string_is_paged(a) && !kv_string_is_paged(b)) {
         return kv_slice_compare(kv_slice_of(a->flat, a->size), kv_slice_of(b->flat, b->size));
     }
     for (size_t from = 0, next_a = 0; from < common && order == 0; from += BLOCK_BYTES) {
@@ -195,7 +216,7 @@ uint64_t kv_string_digest(struct kv_store *store, const struct kv_string *string
     uint8_t block[BLOCK_BYTES];
     XXH3_state_t state;
 
-    if (!kv_record_is_paged(string->record)) {
+    if (!kv_string_is_paged(string)) {
         return XXH3_64bits(string->flat, string->size);
     }
     (void)XXH3_64bits_reset(&state);
@@ -274,7 +295,7 @@ void kv_string_begin(const struct kv_string_edit *edit, struct kv_string_writer 
             kv_store_begin(edit->store, edit->key, pages->type, edit->size, &pages->life);
         kv_string_copy(
             edit->store, before, 0, edit->size, ret_writer->flat->bytes + edit->key.size);
-    } else if (kv_record_is_paged(before->record)) {
+    } else if (kv_string_is_paged(before)) {
         KV_REACHED("paged-string-edited");
         pages->is_large = true;
         pages->large = kv_record_large(before->record);
@@ -292,6 +313,21 @@ void kv_pages_commit(struct kv_collection *pages, size_t size)
 
     kv_put_u64(record->bytes + pages->key.size + KV_LARGE_BYTES, size);
     kv_store_commit(pages->store, record);
+}
+
+void kv_string_share(struct kv_store *store,
+                     const struct kv_record *flat,
+                     struct kv_slice key,
+                     const struct kv_life *life)
+{
+    struct kv_collection shared;
+
+    KV_REACHED("string-shared");
+    kv_collection_create(store, key, KV_MACHINE_TYPE_STRING, &shared);
+    shared.life = *life;
+    (void)kv_collection_enlarge(&shared);
+    (void)kv_element_put(&shared, kv_slice_str(""), kv_record_value(flat));
+    kv_pages_commit(&shared, flat->value_size);
 }
 
 void kv_string_commit(struct kv_string_writer *writer)

@@ -1,9 +1,11 @@
-/* Strings, in two forms.
+/* Strings, in three forms.
  *
  * A flat string is the value of its key's record. A paged one is a large collection (collection.h)
  * whose record also holds the string's size. Its elements are pages, named by their number (4
  * bytes, big endian). A page is stored without the zeros at its end, and a page of zeros not at
- * all.
+ * all. A shared string has the record of a paged one, and one element with an empty name and all
+ * the bytes. The element never changes, so all versions of the key share it. Commands read and edit
+ * a shared string as a flat one.
  *
  * Nothing here fails or counts work: callers bound the sizes that they pass. */
 #ifndef KV_MACHINE_STRING_H
@@ -17,11 +19,12 @@ enum {
     KV_PAGE_NAME_BYTES = 4,
     KV_PAGED_HEAD_BYTES = KV_LARGE_BYTES + 8,
     KV_COPIED_STRING_BYTES_MAX = 4096, /* an edit copies such a string; a paged one is longer */
+    KV_SHARED_STRINGS_VERSION = 12,
 };
 
 /* Writes the name of the page that has this offset. */
 void kv_page_name(uint8_t name[KV_PAGE_NAME_BYTES], size_t offset);
-/* Both check bytes of a snapshot: the value of a paged string's record, and a page. */
+/* Both check bytes of a snapshot: the value of a paged string's record, and an element. */
 bool kv_paged_head_is_sound(struct kv_slice value);
 bool kv_page_is_sound(size_t name_size, struct kv_slice value);
 
@@ -37,6 +40,21 @@ struct kv_string {
 static inline struct kv_string kv_string_of(struct kv_slice bytes)
 {
     return (struct kv_string){.flat = bytes.data, .size = bytes.size};
+}
+
+/* Tells whether the record is that of a shared string. No page is as large as its element. */
+static inline bool kv_record_is_shared(const struct kv_record *record)
+{
+    return kv_record_is_paged(record) && kv_record_large(record).count == 1 &&
+           kv_record_large(record).bytes > KV_COPIED_STRING_BYTES_MAX;
+}
+
+/* Opens a record of the type string. */
+struct kv_string kv_string_open(const struct kv_store *store, const struct kv_record *record);
+
+static inline bool kv_string_is_paged(const struct kv_string *string)
+{
+    return !string->flat && kv_record_is_paged(string->record);
 }
 
 /* Walks the stored pieces of a range; all bytes between them are zero. Valid until the store
@@ -93,6 +111,11 @@ void kv_string_write(struct kv_string_writer *writer, size_t offset, struct kv_s
 void kv_string_commit(struct kv_string_writer *writer);
 /* Makes the key's record of a paged string. */
 void kv_pages_commit(struct kv_collection *pages, size_t size);
+/* Commits a shared string with the bytes of a flat one. */
+void kv_string_share(struct kv_store *store,
+                     const struct kv_record *flat,
+                     struct kv_slice key,
+                     const struct kv_life *life);
 
 /* An edit at scattered places. It holds copies of their pages, so that each gets one version. */
 struct kv_string_draft {

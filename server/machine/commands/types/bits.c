@@ -319,7 +319,7 @@ static int work_on_bytes(struct kv_machine *machine,
                          struct kv_answer *answer)
 {
     return kv_machine_work(
-        machine, kv_record_is_paged(string->record) ? 0 : size / KV_BITMAP_ELEMENT_BYTES, answer);
+        machine, kv_string_is_paged(string) ? 0 : size / KV_BITMAP_ELEMENT_BYTES, answer);
 }
 
 /* As kv_string_next(), and counts the pages. Returns 1, 0 at the end, or KV_TOO_LARGE. */
@@ -643,7 +643,7 @@ int kv_run_bit_combine(struct kv_machine *machine,
         status = kv_read_string(machine, command->keys[i], 0, string, answer);
         status = status ? status : work_on_bytes(machine, string, string->size, answer);
         edit.size = kv_max_size(edit.size, string->size);
-        edit.is_paged |= kv_record_is_paged(string->record);
+        edit.is_paged |= kv_string_is_paged(string);
     }
     status = status ? status : kv_check_edited_size(machine, edit.size, answer);
     if (status == 0 && edit.size > 0) {

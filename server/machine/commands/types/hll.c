@@ -62,7 +62,7 @@ static int read_hll(struct kv_machine *machine,
     const int status = kv_read_string(machine, key, revision, string, answer);
 
     ret_stored->text = kv_slice_of(string->flat, string->size);
-    if (kv_record_is_paged(string->record)) {
+    if (kv_string_is_paged(string)) {
         kv_string_copy(&machine->store, string, 0, KV_HLL_HEADER_BYTES, ret_stored->copy);
         ret_stored->text =
             kv_slice_of(ret_stored->copy, kv_min_size(string->size, sizeof ret_stored->copy));
@@ -74,7 +74,7 @@ static int read_hll(struct kv_machine *machine,
 
 static struct kv_slice load(struct kv_machine *machine, struct stored *stored)
 {
-    if (kv_record_is_paged(stored->string.record)) {
+    if (kv_string_is_paged(&stored->string)) {
         kv_string_copy(&machine->store, &stored->string, 0, stored->text.size, stored->copy);
     }
     return stored->text;

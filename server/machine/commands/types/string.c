@@ -207,8 +207,7 @@ struct kv_string_edit kv_plan_edit(struct kv_machine *machine,
         .key = key,
         .before = *before,
         .size = size,
-        .is_paged =
-            kv_record_is_paged(before->record) || (!may_copy && kv_machine_version(machine) >= 11),
+        .is_paged = kv_string_is_paged(before) || (!may_copy && kv_machine_version(machine) >= 11),
     };
 }
 
@@ -243,8 +242,7 @@ static void
 put_same_value(struct kv_machine *machine, const struct kv_record *record, struct kv_life life)
 {
     life.fields_due_ms = kv_record_life(record).fields_due_ms;
-    kv_store_commit(&machine->store,
-                    kv_store_begin_copy(&machine->store, record, kv_record_key(record), &life));
+    kv_put_same_value(machine, record, &life);
 }
 
 /* What the put gives the key, whose present record is NULL when it is absent. */

@@ -1,6 +1,6 @@
 /* Random edits of strings on two machines. The model runs version 10, in which every string is
- * flat. The other one pages them, and must give the same replies and events, byte by byte: now, at
- * past revisions, after undone transactions, and after a snapshot. */
+ * flat. The other one pages or shares them, and must give the same replies and events, byte by
+ * byte: now, at past revisions, after undone transactions, and after a snapshot. */
 #include "common/assert.h"
 #include "server/machine/events/events.h"
 #include "server/machine/state/internal.h"
@@ -16,10 +16,11 @@
 
 #include <cmocka.h>
 
-enum { STEPS = 600, PAGES = 14 };
+enum { STEPS = 600, PAGES = 14, LARGE_BYTES = 50000 };
 
 static struct machine_rig rig, model;
 static struct kv_arena arena;
+static bool shares; /* the running test is about shared strings */
 
 /* Declares a message in the arena. */
 #define NEW(Type, type, name)                  \
@@ -68,9 +69,8 @@ static int64_t any_position(bool in_bits)
 }
 
 /* Zeros make holes, and ones let a search for a zero pass pages. */
-static ProtobufCBinaryData any_bytes(void)
+static ProtobufCBinaryData any_bytes_of(size_t size)
 {
-    const size_t size = pick(2) ? pick(10) : any_offset() / (1 + pick(3));
     const uint64_t kind = pick(3);
     uint8_t *bytes = take(size);
 
@@ -78,6 +78,11 @@ static ProtobufCBinaryData any_bytes(void)
         bytes[i] = kind == 0 ? 0 : kind == 1 ? 0xff : (uint8_t)pick(256);
     }
     return (ProtobufCBinaryData){size, bytes};
+}
+
+static ProtobufCBinaryData any_bytes(void)
+{
+    return any_bytes_of(pick(2) ? pick(10) : any_offset() / (1 + pick(3)));
 }
 
 static Kv__BitField **any_fields(size_t n, bool writes)
@@ -173,6 +178,39 @@ static Kv__Request *any_write(void)
     }
 }
 
+/* Returns a write of a client of Redis that mostly leaves a large value as it is. */
+static Kv__Request *any_sharing_write(void)
+{
+    const char *key = any_key();
+    Kv__Request *request = call_put(&arena, key, "");
+
+    switch (pick(8)) {
+    case 0:
+    case 1:
+        request->put->value = any_bytes_of(KV_COPIED_STRING_BYTES_MAX + pick(3) * pick(2000));
+        return request;
+    case 2:
+        request->put->keep_value = request->put->return_previous = true;
+        request->put->flags = pick(3);
+        return request;
+    case 3:
+        return call_rename(&arena, key, any_key(), false);
+    case 4:
+        return call_copy(&arena, key, any_key(), false);
+    case 5:
+        return call_persist(&arena, key);
+    default:
+        request = call_expire(&arena, key, 1000 + pick(1000));
+        request->expire->return_value = true;
+        return request;
+    }
+}
+
+static Kv__Request *any_operation(void)
+{
+    return shares && pick(4) ? any_sharing_write() : any_write();
+}
+
 static int64_t any_revision(void)
 {
     const struct kv_store *store = &rig.machine->store;
@@ -221,7 +259,7 @@ static Kv__Request *any_txn(void)
     compare->value = near_value(key);
     txn->txn->each_alone = pick(2) == 0;
     for (uint64_t n = 1 + pick(4); n > 0; n--) {
-        call_then(&arena, call_then(&arena, txn, any_write()), any_read());
+        call_then(&arena, call_then(&arena, txn, any_operation()), any_read());
     }
     return pick(2) ? txn : call_then(&arena, txn, call_get(&arena, "absent", 0));
 }
@@ -264,17 +302,27 @@ static void compare_events(void)
     kv_buf_deinit(&events[1]);
 }
 
+static Kv__Request *any_request(void)
+{
+    Kv__Request *request = pick(4) ? any_operation() : any_txn();
+
+    request->by_redis = shares && pick(8) > 0;
+    return request;
+}
+
 static void run(uint64_t seed)
 {
-    unsigned n_paged = 0;
+    unsigned n_paged = 0, n_shared = 0;
 
     machine_rig_open(&rig, seed);
     machine_rig_open(&model, seed);
     model.version = 10;
     rig.is_still = model.is_still = true;
     for (unsigned step = 0; step < STEPS; step++) {
+        const struct kv_record *record;
+
         kv_arena_init(&arena, 1024 * KV_MIB);
-        ask_both(machine_rig_write, pick(4) ? any_write() : any_txn());
+        ask_both(machine_rig_write, any_request());
         ask_both(machine_rig_read, any_read());
         ask_both(machine_rig_read, any_read());
         if (pick(30) == 0) {
@@ -283,10 +331,12 @@ static void run(uint64_t seed)
         } else if (pick(30) == 0) {
             machine_rig_reload(&rig);
         }
-        n_paged += kv_record_is_paged(kv_store_peek(&rig.machine->store, kv_slice_str("ka")));
+        record = kv_store_peek(&rig.machine->store, kv_slice_str("ka"));
+        n_paged += kv_record_is_paged(record);
+        n_shared += kv_record_is_shared(record);
         kv_arena_deinit(&arena);
     }
-    assert_true(n_paged > STEPS / 4);
+    assert_true(shares ? n_shared > STEPS / 20 : n_paged > STEPS / 4 && n_shared == 0);
     assert_int_equal(model.machine->store.last_collection_id, 0);
     machine_rig_close(&rig);
     machine_rig_close(&model);
@@ -295,7 +345,61 @@ static void run(uint64_t seed)
 static void test_paged_strings_answer_as_flat_ones(void **state)
 {
     (void)state;
+    shares = false;
     kv_test_each_seed(10, run);
+}
+
+static void test_shared_strings_answer_as_flat_ones(void **state)
+{
+    (void)state;
+    shares = true;
+    kv_test_each_seed(10, run);
+}
+
+/* Returns the history that ten rounds of commands make, none of which changes the value. */
+static uint64_t history_of_rounds(uint32_t version, bool by_redis)
+{
+    Kv__Request *put = call_put(&arena, "a", ""), *keep = call_put(&arena, "a", "");
+    ProtobufCBinaryData key = machine_rig_bytes("a");
+    NEW(Touch, touch, touch);
+    Kv__Request *const round[] = {call_expire(&arena, "a", 1000),
+                                  call_persist(&arena, "a"),
+                                  keep,
+                                  request_of(touch),
+                                  call_rename(&arena, "a", "b", false),
+                                  call_rename(&arena, "b", "a", false)};
+    enum { N = sizeof round / sizeof round[0] };
+    uint64_t counted, bytes;
+
+    machine_rig_open(&rig, 1);
+    rig.version = version;
+    rig.is_still = true;
+    put->put->value = any_bytes_of(LARGE_BYTES);
+    put->by_redis = by_redis;
+    keep->put->keep_value = true;
+    touch->n_keys = 1;
+    touch->keys = &key;
+    machine_rig_expect(&rig, put, KV__CODE__OK);
+    counted = kv_machine_live_bytes(rig.machine);
+    for (size_t i = 0; i < 10 * N; i++) {
+        round[i % N]->by_redis = by_redis;
+        machine_rig_expect(&rig, round[i % N], KV__CODE__OK);
+    }
+    /* A full store must not refuse these commands. */
+    assert_int_equal(kv_machine_live_bytes(rig.machine), counted);
+    bytes = rig.machine->store.history.bytes;
+    machine_rig_close(&rig);
+    return bytes;
+}
+
+static void test_versions_share_a_value_that_did_not_change(void **state)
+{
+    (void)state;
+    kv_arena_init(&arena, KV_MIB);
+    assert_in_range(history_of_rounds(KV_SHARED_STRINGS_VERSION, true), 1, 2 * LARGE_BYTES);
+    assert_true(history_of_rounds(KV_SHARED_STRINGS_VERSION - 1, true) > 60 * LARGE_BYTES);
+    assert_true(history_of_rounds(KV_SHARED_STRINGS_VERSION, false) > 60 * LARGE_BYTES);
+    kv_arena_deinit(&arena);
 }
 
 static void test_an_edit_costs_one_page_and_a_hole_nothing(void **state)
@@ -330,6 +434,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_paged_strings_answer_as_flat_ones),
+        cmocka_unit_test(test_shared_strings_answer_as_flat_ones),
+        cmocka_unit_test(test_versions_share_a_value_that_did_not_change),
         cmocka_unit_test(test_an_edit_costs_one_page_and_a_hole_nothing),
     };
 
