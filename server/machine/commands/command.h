@@ -272,7 +272,7 @@ int kv_get_string(struct kv_machine *machine,
                   int64_t revision,
                   struct kv_string *ret_string,
                   struct kv_answer *answer) KV_MUST_CHECK;
-/* The same after kv_store_check_revision(). */
+/* The same after kv_check_keys_at(). */
 int kv_read_string(struct kv_machine *machine,
                    ProtobufCBinaryData key,
                    int64_t revision,

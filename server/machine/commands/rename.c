@@ -1,6 +1,7 @@
 /* Commands that leave a key's value as it is: type, rename, copy, touch. */
 #include "common/reached.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/commands/past.h"
 #include "server/machine/store/shards/moves.h"
 #include "server/machine/store/zset_index.h"
 #include "server/machine/types/stream.h"
@@ -47,7 +48,7 @@ int kv_run_type(struct kv_machine *machine, const Kv__Request *request, struct k
 {
     const Kv__TypeOf *command = request->type;
     const struct kv_record *record;
-    int status = kv_store_check_revision(&machine->store, command->at_revision, &answer->refusal);
+    int status = kv_check_keys_at(machine, &command->key, 1, command->at_revision, answer);
 
     if (status != 0) {
         return status;
@@ -60,12 +61,13 @@ int kv_run_type(struct kv_machine *machine, const Kv__Request *request, struct k
     return 0;
 }
 
-/* Tells whether a version with the same value makes this flat string a shared one. Keys of other
- * protocols stay flat: the renaming of a large collection shortens the history of its range. */
+/* Tells whether a version with the same value makes this flat string a shared one. Keys with a long
+ * history stay flat: the renaming of a large collection shortens the history of its range. */
 static bool is_worth_sharing(const struct kv_machine *machine, const struct kv_record *record)
 {
     return record->value_size > KV_COPIED_STRING_BYTES_MAX &&
-           record->type == KV_MACHINE_TYPE_STRING && record->by_redis &&
+           record->type == KV_MACHINE_TYPE_STRING && kv_record_is_short(record) &&
+           kv_writer_is_short(machine->store.writer) &&
            kv_machine_version(machine) >= KV_SHARED_STRINGS_VERSION;
 }
 

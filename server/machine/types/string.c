@@ -63,6 +63,16 @@ struct kv_string kv_string_open(const struct kv_store *store, const struct kv_re
     return string;
 }
 
+/* Pages change only together with their key's record. So all revisions in which a record is the
+ * newest one show the same pages, and history has one of these revisions. */
+static int64_t revision_of(const struct kv_store *store, const struct kv_record *record)
+{
+    const struct kv_key_span span = kv_span_of_key(kv_record_key(record));
+    const int64_t base = kv_past_base(store, &span);
+
+    return record->mod_revision > base ? record->mod_revision : base;
+}
+
 void kv_string_seek(struct kv_store *store,
                     const struct kv_string *string,
                     size_t from,
@@ -78,6 +88,7 @@ void kv_string_seek(struct kv_store *store,
     ret_cursor->mark = kv_copies_mark(&store->copies);
     ret_cursor->to = kv_min_size(to, string->size);
     if (kv_string_is_paged(string)) {
+        ret_cursor->revision = revision_of(store, string->record);
         kv_put_u64_be(key, kv_record_large(string->record).id);
         kv_page_name(key + KV_COLLECTION_ID_BYTES, from);
         kv_tree_seek(&store->elements, kv_slice_of(key, sizeof key), &ret_cursor->tree);
@@ -97,15 +108,6 @@ static bool take_piece(struct kv_string_cursor *cursor, size_t offset, struct kv
     cursor->piece = kv_slice_of(bytes.data + (from - offset), to - from);
     cursor->from = to;
     return true;
-}
-
-/* Pages change only together with their key's record. So all revisions in which a record is the
- * newest one show the same pages, and history has one of these revisions. */
-static int64_t revision_of(const struct kv_store *store, const struct kv_record *record)
-{
-    const int64_t base = store->history.base_revision;
-
-    return record->mod_revision > base ? record->mod_revision : base;
 }
 
 bool kv_string_next(struct kv_string_cursor *cursor)
@@ -129,7 +131,7 @@ bool kv_string_next(struct kv_string_cursor *cursor)
         kv_tree_next(&cursor->tree);
         /* How many of the dead are still there must decide nothing (M10). */
         cursor->n_visited += !kv_store_is_dead(store, page);
-        page = kv_store_record_at(store, page, revision_of(store, string->record));
+        page = kv_store_record_at(store, page, cursor->revision);
         if (page && take_piece(cursor, offset_of_page(page), kv_record_value(page))) {
             return true;
         }

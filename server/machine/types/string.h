@@ -68,7 +68,8 @@ struct kv_string_cursor {
     struct kv_store *store;
     const struct kv_string *string;
     size_t from, to;
-    size_t mark; /* of the copies */
+    size_t mark;      /* of the copies */
+    int64_t revision; /* of the pages */
     struct kv_tree_cursor tree;
 };
 /* The range [from, to) may reach beyond the string. */

@@ -1,6 +1,7 @@
 /* String commands of kv.proto. */
 #include "common/math/min_max.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/commands/past.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -126,7 +127,7 @@ int kv_read_string(struct kv_machine *machine,
                    struct kv_string *ret_string,
                    struct kv_answer *answer)
 {
-    const int status = kv_store_check_revision(&machine->store, revision, &answer->refusal);
+    const int status = kv_check_keys_at(machine, &key, 1, revision, answer);
 
     *ret_string = (struct kv_string){0};
     return status ? status
@@ -657,7 +658,8 @@ int kv_run_get_many(struct kv_machine *machine,
     const Kv__GetMany *command = request->get_many;
     Kv__HashGetResult *result = &answer->result.hash_get;
     uint64_t bytes = 0;
-    int status = kv_store_check_revision(&machine->store, command->at_revision, &answer->refusal);
+    int status =
+        kv_check_keys_at(machine, command->keys, command->n_keys, command->at_revision, answer);
 
     if (status == 0) {
         status = kv_machine_work(machine, command->n_keys, answer);
