@@ -185,8 +185,11 @@ conclude(struct kv_conn *conn, struct kv_pipeline_command *command, struct kv_sl
 
 static void on_open(struct kv_conn *conn)
 {
-    static const struct kv_pipeline_ops ops = {
-        .conclude = conclude, .may_group = may_group, .look_ahead = look_ahead, .group = group};
+    static const struct kv_pipeline_ops ops = {.conclude = conclude,
+                                               .sets_is_short = true,
+                                               .may_group = may_group,
+                                               .look_ahead = look_ahead,
+                                               .group = group};
     struct memcached_conn *client = client_of(conn);
 
     client->host.prefix = kv_slice_str(conn->thread->server->options.config->memcached_prefix);

@@ -5,6 +5,7 @@
 #include "common/math/min_max.h"
 #include "proto/gates.h"
 #include "proto/pack.h"
+#include "server/machine/state/retention.h"
 #include "server/net/pipeline/pipeline_sessions.h"
 
 #include <stdlib.h>
@@ -354,6 +355,9 @@ static int submit(struct kv_conn *conn, struct kv_pipeline_command *command)
     command->asked->identity = KV_IDENTITY_NOBODY; /* admission sets it, each time it goes */
     command->asked->by_redis =
         pipeline->ops->sets_by_redis && kv_net_thread_status(conn->thread)->machine_version >= 11;
+    command->asked->is_short =
+        pipeline->ops->sets_is_short &&
+        kv_net_thread_status(conn->thread)->machine_version >= KV_SHORT_HISTORY_VERSION;
     status = stamp(conn, command);
     status = status ? status : make_bytes(conn, command);
     if (status != 0) {

@@ -53,6 +53,7 @@ struct kv_pipeline_ops {
     /* A command that blocks (kv_command_waits) has gone to the core. */
     void (*blocked)(struct kv_conn *conn, const struct kv_pipeline_command *command);
     bool sets_by_redis; /* in reads and writes, once all members know it */
+    bool sets_is_short; /* likewise */
 
     /* Groups (docs/adr/0020): all three members, or none. `first` would wait by RE2. */
     bool (*may_group)(struct kv_conn *conn, const struct kv_pipeline_command *first);
