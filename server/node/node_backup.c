@@ -1,8 +1,9 @@
 /* Backups: the file of a snapshot, streamed to a client as it is. A node keeps a snapshot for a
  * client as it does for a peer that fetches one. The snapshot worker reads the pieces.
  *
- * A node whose data directory is gone has no file. It makes the bytes from its state twice: to
- * learn their number, which the first piece states, and to send them. */
+ * A backup without history has no file, nor has a node whose data directory is gone. The node then
+ * makes the bytes twice, from two views of one state: to learn their number, which the first piece
+ * states, and to send them. */
 #include "common/reached.h"
 #include "proto/bytes.h"
 #include "raft/snapshot/stream.h"
@@ -11,6 +12,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+
+/* One pass over a view, in place of a file. */
+struct pass {
+    struct kv_snapshot_stream *stream; /* NULL: none */
+    void *view;                        /* that the stream reads */
+};
 
 /* One that is being streamed. Its op may end while a piece is read; then the job frees it. */
 struct kv_node_backup {
@@ -23,8 +30,9 @@ struct kv_node_backup {
     uint64_t offset;              /* of the next piece */
     uint64_t next_ns;             /* no piece before */
     struct kv_buf piece;          /* read, and not sent yet */
-    struct kv_snapshot_stream *stream; /* in place of a file; NULL: none */
-    void *view;                        /* that the stream reads */
+    struct pass pass;             /* that is being read */
+    struct pass second_pass;      /* while the first one measures */
+    bool without_history;
     bool is_reading;
     int status; /* of the last job */
     struct kv_error error;
@@ -52,24 +60,24 @@ static void run_stream(struct kv_job *job)
 {
     struct kv_node_backup *backup = (struct kv_node_backup *)job;
 
-    backup->status = kv_snapshot_stream_read(backup->stream, &backup->piece, &backup->error);
+    backup->status = kv_snapshot_stream_read(backup->pass.stream, &backup->piece, &backup->error);
 }
 
 /* ---------------------------------------------------------------- on the core */
 
-static void close_stream(struct kv_node_backup *backup)
+static void close_pass(struct kv_node *node, struct pass *pass)
 {
-    kv_snapshot_stream_close(backup->stream);
-    if (backup->view) {
-        kv_node_snapshot_close(backup->node, backup->view);
+    kv_snapshot_stream_close(pass->stream);
+    if (pass->view) {
+        kv_node_snapshot_close(node, pass->view);
     }
-    backup->stream = NULL;
-    backup->view = NULL;
+    *pass = (struct pass){0};
 }
 
 static void free_backup(struct kv_node_backup *backup)
 {
-    close_stream(backup);
+    close_pass(backup->node, &backup->pass);
+    close_pass(backup->node, &backup->second_pass);
     kv_buf_deinit(&backup->piece);
     free(backup);
 }
@@ -101,7 +109,7 @@ static void read_piece(struct kv_node *node, struct kv_node_backup *backup)
 {
     backup->is_reading = true;
     node->n_backup_reads++;
-    backup->job.run = backup->stream ? run_stream : run_read;
+    backup->job.run = backup->pass.stream ? run_stream : run_read;
     backup->job.done = read_done;
     node->env.snapshot_worker.ops->submit(node->env.snapshot_worker.worker, &backup->job);
 }
@@ -146,23 +154,32 @@ static bool choose_file(struct kv_node *node, struct kv_op *op)
     return false;
 }
 
-/* From the first byte on. False: the op has ended. */
-static bool open_stream(struct kv_node *node, struct kv_op *op)
+/* False: no memory. */
+static bool
+open_pass(struct kv_node_backup *backup, const struct kv_snapshot_meta *meta, struct pass *pass)
+{
+    pass->view = kv_node_snapshot_open(backup->node, backup->without_history);
+    return pass->view &&
+           kv_snapshot_stream_open(
+               meta, kv_node_snapshot_read, pass->view, &pass->stream, &backup->error) == 0;
+}
+
+/* False: not in this turn, or the op has ended. */
+static bool open_passes(struct kv_node *node, struct kv_op *op)
 {
     struct kv_node_backup *backup = op->backup;
     struct kv_snapshot_meta meta = {0};
 
-    close_stream(backup);
-    backup->offset = 0;
     if (!kv_replica_describe_applied(node->replica, &meta)) {
-        kv_node_fail(
-            node, op, KV_CORRUPT, "node %" PRIu64 " has no sound state", node->options.node_id);
+        /* A running node comes to the end of its entry, or of its install. */
+        if (node->replica_status.is_data_gone) {
+            kv_node_fail(
+                node, op, KV_CORRUPT, "node %" PRIu64 " has no sound state", node->options.node_id);
+        }
         return false;
     }
-    backup->view = kv_node_snapshot_open(node);
-    if (!backup->view ||
-        kv_snapshot_stream_open(
-            &meta, kv_node_snapshot_read, backup->view, &backup->stream, &backup->error) != 0) {
+    if (!open_pass(backup, &meta, &backup->pass) ||
+        !open_pass(backup, &meta, &backup->second_pass)) {
         kv_node_fail(node, op, KV_BUSY, "no memory for a backup");
         return false;
     }
@@ -178,11 +195,15 @@ static bool measure_stream(struct kv_node *node, struct kv_op *op)
         fail_gone(node, op);
         return false;
     }
-    if (backup->stream && backup->piece.size == 0) {
+    if (backup->pass.stream && backup->piece.size == 0) {
         backup->file.size_bytes = backup->offset;
-        return open_stream(node, op);
+        backup->offset = 0;
+        close_pass(node, &backup->pass);
+        backup->pass = backup->second_pass;
+        backup->second_pass = (struct pass){0};
+        return true;
     }
-    if (backup->stream || open_stream(node, op)) {
+    if (backup->pass.stream || open_passes(node, op)) {
         backup->offset += backup->piece.size;
         kv_buf_clear(&backup->piece);
         read_piece(node, backup);
@@ -217,6 +238,7 @@ static void send_piece(struct kv_node *node, struct kv_op *op)
     piece.data = (ProtobufCBinaryData){backup->piece.size, backup->piece.data};
     piece.offset = backup->offset;
     piece.total = backup->file.size_bytes;
+    piece.without_history = backup->without_history;
     item.id = op->request->id;
     item.item_case = KV__STREAM_ITEM__ITEM_BACKUP;
     item.backup = &piece;
@@ -249,7 +271,18 @@ static bool may_send(struct kv_node *node, struct kv_op *op)
 static void serve(struct kv_node *node, struct kv_op *op)
 {
     struct kv_node_backup *backup = op->backup;
+    const bool has_no_file = backup->without_history || node->replica_status.is_data_gone;
 
+    if (backup->pass.view && !node->replica_status.is_data_gone && kv_node_pins_too_much(node)) {
+        kv_node_fail(node,
+                     op,
+                     KV_BUSY,
+                     "node %" PRIu64
+                     " has given up the backup, since too much changed while it was "
+                     "read: read it faster, or save it with history",
+                     node->options.node_id);
+        return;
+    }
     if (backup->is_reading) {
         return;
     }
@@ -259,7 +292,7 @@ static void serve(struct kv_node *node, struct kv_op *op)
         return;
     }
     if (backup->file.size_bytes == 0 &&
-        !(node->replica_status.is_data_gone ? measure_stream(node, op) : choose_file(node, op))) {
+        !(has_no_file ? measure_stream(node, op) : choose_file(node, op))) {
         return;
     }
     if (backup->head.size > 0 && backup->piece.size > 0) {
@@ -278,7 +311,7 @@ static void serve(struct kv_node *node, struct kv_op *op)
         end_stream(node, op);
     } else if (kv_node_now_ns(node) >= backup->next_ns) {
         /* It is kept for as long as pieces are asked for. */
-        if (!backup->stream) {
+        if (!backup->pass.stream) {
             (void)kv_replica_hold_snapshot(node->replica, &backup->file);
         }
         read_piece(node, backup);
@@ -343,6 +376,7 @@ void kv_node_backup_begin(struct kv_node *node, struct kv_op *op)
     }
     backup->node = node;
     backup->op = op;
+    backup->without_history = !is_resumed && request->backup->without_history;
     backup->wanted_index = node->replica_status.applied_index;
     kv_buf_init(&backup->piece, KV_SNAPSHOT_PIECE_BYTES);
     op->backup = backup;

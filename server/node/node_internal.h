@@ -660,7 +660,7 @@ void kv_node_room_turn(struct kv_node *node);
 /* Gives up a snapshot that keeps too much memory from being freed. The next one may keep twice as
  * much, so that steady writes do not prevent all snapshots. */
 void kv_node_bound_snapshot(struct kv_node *node);
-void *kv_node_snapshot_open(void *arg);
+void *kv_node_snapshot_open(struct kv_node *node, bool without_history);
 /* Opens the view of a snapshot that the node keeps, unlike a backup. */
 void *kv_node_snapshot_begin(void *arg);
 int64_t kv_node_saved_revision(const struct kv_node *node, uint64_t snapshots_taken);
@@ -734,6 +734,8 @@ void kv_node_reader_close(struct kv_node *node,
                           struct kv_view *view,
                           struct kv_machine *machine,
                           struct kv_machine_reader *reader);
+/* Then the views of clients end: a slow one must not make the node give up each snapshot. */
+bool kv_node_pins_too_much(const struct kv_node *node);
 /* Closes the readers that are unwanted, too costly or of another machine. Precedes each open. */
 void kv_node_views_turn(struct kv_node *node);
 void kv_node_views_close(struct kv_node *node);

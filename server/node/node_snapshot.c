@@ -152,14 +152,14 @@ void kv_node_bound_snapshot(struct kv_node *node)
     }
 }
 
-void *kv_node_snapshot_open(void *arg)
+void *kv_node_snapshot_open(struct kv_node *node, bool without_history)
 {
-    struct kv_node *node = arg;
     struct node_view *view = malloc(sizeof *view);
     struct kv_replica_status status;
 
     if (!view || node->memory.has_no_state || node->memory.must_drop_state ||
-        kv_machine_view_open(node->machine, &view->view) != 0) {
+        (without_history ? kv_machine_view_open_live : kv_machine_view_open)(node->machine,
+                                                                             &view->view) != 0) {
         free(view);
         return NULL;
     }
@@ -188,7 +188,7 @@ void *kv_node_snapshot_begin(void *arg)
     node->saved_revision = kv_node_saved_revision(node, status.snapshots_taken);
     node->saving_revision = kv_machine_revision(node->machine);
     node->saving_number = status.snapshots_taken + 1;
-    return kv_node_snapshot_open(node);
+    return kv_node_snapshot_open(node, false);
 }
 
 int kv_node_snapshot_read(void *snapshot, struct kv_buf *buf, size_t max_bytes)

@@ -52,8 +52,7 @@ void kv_node_reader_close(struct kv_node *node,
     node->n_kept_views++;
 }
 
-/* A slow client must not make the node give up one snapshot after the other. */
-static bool pins_too_much(const struct kv_node *node)
+bool kv_node_pins_too_much(const struct kv_node *node)
 {
     struct kv_machine_stats stats;
 
@@ -63,7 +62,7 @@ static bool pins_too_much(const struct kv_node *node)
 
 void kv_node_views_turn(struct kv_node *node)
 {
-    const bool drops_all = node->n_kept_views > 0 && pins_too_much(node);
+    const bool drops_all = node->n_kept_views > 0 && kv_node_pins_too_much(node);
 
     KV_DLIST_FOR_EACH_SAFE (view, &node->kept_views, struct kv_view, link) {
         struct kv_machine *machine = view->machine;

@@ -98,6 +98,13 @@ static int take_piece(struct save *save, const Kv__BackupPiece *piece)
         (save->total != 0 && save->total != piece->total)) {
         return kv_error_set(&save->error, KV_INTERNAL, "the server has sent another piece");
     }
+    if (save->kvctl->args.set[KVCTL_NO_HISTORY] && !piece->without_history) {
+        return kv_error_set(&save->error,
+                            KV_UNSUPPORTED,
+                            "node %.100s cannot leave history out: nothing was saved; upgrade it, "
+                            "or use a node of release 0.12.0 or later",
+                            save->endpoint);
+    }
     save->total = piece->total;
     hashed = save->total - HASH_BYTES;
     hashed = end < hashed ? end : hashed;
@@ -188,6 +195,7 @@ fill_request(struct save *save, Kv__Request *request, Kv__Backup *backup, Kv__Ba
     if (save->offset == 0) {
         request->command_case = KV__REQUEST__COMMAND_BACKUP;
         request->backup = backup;
+        backup->without_history = save->kvctl->args.set[KVCTL_NO_HISTORY];
         return;
     }
     /* The node has the file: nobody need confirm it. */
@@ -272,6 +280,8 @@ static bool is_lost(int status)
 
 static int copy(struct save *save)
 {
+    /* The node has no file of a copy without history. One with history may have the same head. */
+    const bool may_resume = !save->kvctl->args.set[KVCTL_NO_HISTORY];
     unsigned n_copies = 1;
     int status;
 
@@ -282,7 +292,7 @@ static int copy(struct save *save)
     while ((status = ask(save)) != 0 && !kvctl_interrupted()) {
         const bool is_silent = kvctl_now_ms() - save->heard_ms > LOST_MAX_MS;
 
-        if (save->offset > 0 && is_lost(status) && !is_silent) {
+        if (may_resume && save->offset > 0 && is_lost(status) && !is_silent) {
             uv_sleep(RESUME_MS);
             continue;
         }

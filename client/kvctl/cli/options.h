@@ -100,6 +100,7 @@ enum kvctl_option_id {
     KVCTL_REMOVED,
     /* backups */
     KVCTL_KEEP_SETS,
+    KVCTL_NO_HISTORY,
     KVCTL_AS_LINES,
     KVCTL_MOVE,
     /* transactions */

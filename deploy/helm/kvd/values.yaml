@@ -56,6 +56,8 @@ backup:
   claim: ""
   schedule: "0 * * * *"
   keep: 48
+  # With true, the backups hold no deleted or replaced value.
+  noHistory: false
 
 restore:
   # The PersistentVolumeClaim with the backups. While it is set, the release only restores.

@@ -41,13 +41,16 @@ class Relay:
             answers = (node, client, self.bytes_each)
             threading.Thread(target=self.copy, args=answers, daemon=True).start()
 
+    def change(self, data):
+        return data
+
     def copy(self, source, target, left):
         try:
             while left is None or left > 0:
                 data = source.recv(65536 if left is None else min(left, 65536))
                 if not data:
                     break
-                target.sendall(data)
+                target.sendall(self.change(data))
                 if left is not None:
                     left -= len(data)
                     self.received += len(data)
@@ -80,6 +83,33 @@ def test_it_goes_on_where_it_stopped(cluster, tmp_path):
     assert relay.received < size + relay.connections * 5 * MIB
     assert ", 40 keys of " in run(KVD, "inspect", "snapshot", path, "--load")[0]
     assert os.listdir(tmp_path) == ["b.snap"]
+
+
+def test_one_without_history_is_not_resumed_from_a_file(cluster, tmp_path):
+    """The node has a file with history of the same index, and so with the same head."""
+    save(cluster.endpoints(), tmp_path / "whole.snap", "--serializable")
+    relay = Relay(cluster.nodes[1].ports["client"], 6 * MIB)
+    result = subprocess.run([KVCTL, "-e", relay.address, "snapshot", "save", "-", "--no-history"],
+                            capture_output=True, timeout=PATIENCE_S)
+    relay.close()
+    assert result.returncode != 0 and 0 < len(result.stdout) <= 6 * MIB
+    assert b"another piece" not in result.stderr
+
+
+class OlderNode(Relay):
+    """Gives Backup.without_history a number that the node does not know."""
+
+    def change(self, data):
+        if data.endswith(flag := kv.Backup(without_history=True).SerializeToString()):
+            return data.removesuffix(flag) + b"\x78\x01"
+        return data
+
+
+def test_a_node_that_ignores_no_history_saves_nothing(cluster, tmp_path):
+    relay = OlderNode(cluster.nodes[1].ports["client"], None)
+    _, error = save(relay.address, tmp_path / "b.snap", "--no-history", code=4)
+    relay.close()
+    assert "cannot leave history out" in error and os.listdir(tmp_path) == []
 
 
 def test_an_interrupted_one_leaves_nothing(cluster, tmp_path):

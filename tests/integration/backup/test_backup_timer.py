@@ -94,6 +94,18 @@ def test_a_sample_keeps_the_copies_that_this_host_lacks(host, tmp_path, sample):
     assert [(copies / name).read_text() for name in (former, *manifests)] == ["kept"] * 3
 
 
+def test_a_variable_leaves_history_out(host, cluster):
+    secret = os.urandom(32)
+    for value in secret, b"v":
+        assert cluster.leader().put(b"k", value).code == kv.OK
+    for word in "no", "yes":
+        result = host.run(KVD_BACKUP_NO_HISTORY=word, KVD_BACKUP_COPY=f'cp "$KVD_BACKUP" {word}')
+        assert result.returncode == 0, result.stderr
+        assert (secret in (host.backups / word).read_bytes()) == (word == "no")
+    result = host.run(KVD_BACKUP_NO_HISTORY="true")
+    assert result.returncode == 1 and "must be yes or no" in result.stderr
+
+
 def test_a_clock_that_was_ahead(host, tmp_path):
     """The new backup is checked and copied, though another name and check seem later."""
     assert host.run().returncode == 0

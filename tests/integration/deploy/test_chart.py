@@ -55,6 +55,7 @@ def templates(objects):
 
 EVERYTHING = (
     "replicas=5,tls.certManager.enabled=true,rootPasswordSecret=root,backup.claim=backups,"
+    "backup.noHistory=true,"
     "monitoring.podMonitor=true,monitoring.prometheusRule=true,monitoring.loginSecret=login,"
     "monitoring.labels.release=stack,networkPolicy.enabled=true,"
     "networkPolicy.monitoring[0].namespaceSelector.matchLabels.team=ops,spread.zones=required,"

@@ -268,6 +268,21 @@ def test_a_handover_repeats_the_save(tmp_path, folder):
         assert len(list(folder.iterdir())) == 1
 
 
+def test_a_set_without_history(shards, folder):
+    secret = os.urandom(32)
+    for number, shard in shards.items():
+        key = shards.key_on(number).encode()
+        shard.must(put=kv.Put(key=key, value=secret))
+        shard.must(put=kv.Put(key=key, value=KEYS[key.decode()].encode()))
+    for options, has_secret in ([], True), (["--no-history"], False):
+        saved = save(shards, folder, *options)
+        assert [secret in file.read_bytes() for file in saved.glob("*.snap")] == [has_secret] * 2
+    for number in shards:
+        replace(shards, number, saved, "--shard", number)
+    ok(shards, *repair(shards))
+    assert content(shards) == KEYS
+
+
 def test_scheduled_backups_keep_whole_sets(shards, folder):
     _, whole, damaged = (save(shards, folder) for _ in range(3))
     (damaged / "shard-1.snap").unlink()

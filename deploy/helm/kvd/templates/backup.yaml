@@ -22,6 +22,9 @@ spec:
               env:
                 - {name: KVD_BACKUP_DIR, value: /backups}
                 - {name: KVD_BACKUP_KEEP, value: {{ int .Values.backup.keep | quote }}}
+                {{- if .Values.backup.noHistory }}
+                - {name: KVD_BACKUP_NO_HISTORY, value: "yes"}
+                {{- end }}
                 {{- include "kvd.jobEnv" . | nindent 16 }}
               volumeMounts:
                 - {name: backups, mountPath: /backups}

@@ -164,6 +164,75 @@ static void it_has_all_that_was_acknowledged(void **state)
     cluster_free(cluster);
 }
 
+/* Its credit ends with the first piece. */
+static struct cluster_request *begin_without_history(struct cluster *cluster)
+{
+    Kv__Backup command = KV__BACKUP__INIT;
+    Kv__Request request = request_for(&command);
+    struct cluster_request *sent;
+
+    command.credit = 1;
+    command.without_history = true;
+    request.id = 7;
+    request.deadline_ms = 10 * WAIT_MS;
+    sent = cluster_submit(cluster, 1, &request);
+    cluster_run_ms(cluster, 100);
+    assert_int_equal(sent->n_items, 1);
+    assert_true(sent->items[0]->backup->without_history);
+    return sent;
+}
+
+static void one_without_history_is_of_one_moment(void **state)
+{
+    struct cluster *cluster = start(1);
+    struct cluster_request *before, *beside;
+    struct kv_buf expected, bytes;
+
+    (void)state;
+    fill(cluster, 1, "k");
+    before = begin_without_history(cluster);
+    beside = begin_without_history(cluster);
+    kv_node_credit(cluster_node(cluster, 1), &before->op, UINT32_MAX);
+    assert_int_equal(code_of(cluster, before), KV__CODE__OK);
+    fill(cluster, 1, "k");
+    kv_node_credit(cluster_node(cluster, 1), &beside->op, UINT32_MAX);
+    assert_int_equal(code_of(cluster, beside), KV__CODE__OK);
+    expected = bytes_of(before, 0);
+    bytes = bytes_of(beside, 0);
+    assert_in_range(bytes.size, KEYS * VALUE_BYTES / 2, KEYS * (VALUE_BYTES + 100));
+    assert_int_equal(bytes.size, beside->items[0]->backup->total);
+    assert_int_equal(bytes.size, expected.size);
+    assert_memory_equal(bytes.data, expected.data, bytes.size);
+    assert_int_equal(cluster_node(cluster, 1)->n_views, 0);
+    kv_buf_deinit(&expected);
+    kv_buf_deinit(&bytes);
+    cluster_request_free(before);
+    cluster_request_free(beside);
+    cluster_free(cluster);
+}
+
+static void one_without_history_ends_when_it_keeps_too_much(void **state)
+{
+    struct cluster *cluster = start(1);
+    struct cluster_request *request, *compaction;
+    Kv__Compact compact = KV__COMPACT__INIT;
+    Kv__Request cut = request_for(&compact);
+
+    (void)state;
+    cluster_node(cluster, 1)->options.snapshot_pin_bytes = KV_MIB;
+    request = begin_without_history(cluster);
+    fill(cluster, 1, "k");
+    compact.revision = kv_machine_revision(cluster_node(cluster, 1)->machine);
+    compaction = cluster_submit(cluster, 1, &cut);
+    assert_int_equal(cluster_await(cluster, compaction, WAIT_MS), KV__CODE__OK);
+    cluster_request_free(compaction);
+    fill(cluster, 1, "later"); /* each entry frees a part of what was cut */
+    assert_int_equal(code_of(cluster, request), KV__CODE__BUSY);
+    assert_int_equal(cluster_node(cluster, 1)->n_views, 0);
+    cluster_request_free(request);
+    cluster_free(cluster);
+}
+
 static void it_waits_for_credit_and_room(void **state)
 {
     struct cluster *cluster = start(1);
@@ -357,6 +426,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(any_node_streams_its_file),
         cmocka_unit_test(it_has_all_that_was_acknowledged),
+        cmocka_unit_test(one_without_history_is_of_one_moment),
+        cmocka_unit_test(one_without_history_ends_when_it_keeps_too_much),
         cmocka_unit_test(it_waits_for_credit_and_room),
         cmocka_unit_test(it_is_resumed_where_it_stopped),
         cmocka_unit_test(another_file_is_no_continuation),
