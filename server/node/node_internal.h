@@ -314,13 +314,12 @@ struct kv_node {
 
     uint64_t restored_index; /* of the entry Restored: nobody is served before it; 0: none */
 
-    /* The last cut of history that this leader has proposed for a tight or short disk. */
-    struct {
+    /* The last cuts of history that this leader has proposed for a tight or short disk. */
+    struct kv_room_cut {
         int64_t revision;
-        bool was_short_only;
         uint64_t at_ms;
         uint64_t history_bytes; /* before it */
-    } room_cut;
+    } short_cut, long_cut;
 
     struct kv_trial trial;
     struct kv_trial shard_trial;

@@ -34,7 +34,7 @@ uint64_t kv_node_state_load_ns(void *arg)
     struct kv_machine_stats stats;
 
     kv_machine_stats(node->machine, &stats);
-    return (stats.keys + stats.versions + stats.topic_messages) * NS_PER_RECORD +
+    return (stats.keys + stats.elements + stats.versions + stats.topic_messages) * NS_PER_RECORD +
            kv_node_state_bytes(arg) / KV_KIB * NS_PER_KIB;
 }
 
@@ -47,32 +47,56 @@ enum {
     CUT_INTERVAL_MS = 1000,
 };
 
+/* Less history is not worth a cut. */
+static uint64_t least_cut_bytes(const struct kv_node *node)
+{
+    const uint64_t least = node->options.room_history_bytes;
+
+    return least ? least : KV_ROOM_HISTORY_BYTES;
+}
+
+static bool is_within(const struct kv_node *node, const struct kv_room_cut *cut, uint64_t ms)
+{
+    return cut->revision != 0 && kv_node_now_ns(node) / 1000000 < cut->at_ms + ms;
+}
+
+/* Short history goes first, and all of it. Between two such cuts the long history has its turn. */
+static bool cuts_short(const struct kv_node *node, const struct kv_machine_stats *stats)
+{
+    return stats->short_history_bytes >= least_cut_bytes(node) &&
+           stats->short_history_bytes >= (stats->data_bytes + stats->topic_bytes) / 16 &&
+           !is_within(node, &node->short_cut, UINT64_C(2) * CUT_INTERVAL_MS);
+}
+
 /* A tight disk costs the older half of the revisions at a time. A short one costs all: deletes are
  * to make room, and the next snapshot would have what they deleted. False: nothing is to go now. */
 static bool
-choose_cut(const struct kv_node *node, const struct kv_machine_stats *stats, Kv__Compact *ret_cut)
+cuts_long(const struct kv_node *node, const struct kv_machine_stats *stats, Kv__Compact *cut)
 {
-    const uint64_t least =
-        node->options.room_history_bytes ? node->options.room_history_bytes : KV_ROOM_HISTORY_BYTES;
-    const uint64_t history_bytes = stats->history_bytes + stats->oldest_bytes;
-    const int64_t newest = kv_machine_revision(node->machine);
-    const int64_t oldest = kv_machine_oldest_revision(node->machine);
+    const struct kv_room_cut *last = &node->long_cut;
+    const uint64_t all_bytes = stats->history_bytes + stats->oldest_bytes;
+    const uint64_t bytes = all_bytes - stats->short_history_bytes;
+    const uint64_t half_of_data = (stats->data_bytes + stats->topic_bytes) / 2;
+    const int64_t oldest = stats->long_oldest_revision;
 
-    if (history_bytes < least || history_bytes < (stats->data_bytes + stats->topic_bytes) / 2) {
+    /* The cut of short history may be enough, unless it was small. */
+    if (is_within(node, &node->short_cut, CUT_INTERVAL_MS) &&
+        node->short_cut.history_bytes >= bytes / 4) {
         return false;
     }
     if (!node->replica_status.has_room) {
-        ret_cut->revision = newest;
         /* The newest revision may be the deletion that is to make room. */
-        ret_cut->with_events = kv_machine_keeps_oldest_events(node->machine);
-        return newest != node->room_cut.revision;
+        cut->with_events = kv_machine_keeps_oldest_events(node->machine);
+        return cut->revision != last->revision &&
+               all_bytes >= kv_max_u64(least_cut_bytes(node), half_of_data);
     }
-    if (kv_node_now_ns(node) / 1000000 < node->room_cut.at_ms + CUT_INTERVAL_MS &&
-        (oldest < node->room_cut.revision || history_bytes < node->room_cut.history_bytes)) {
+    if (is_within(node, last, CUT_INTERVAL_MS) &&
+        (oldest < last->revision || bytes < last->history_bytes)) {
         return false;
     }
-    ret_cut->revision = oldest + (newest - oldest) / 2;
-    return ret_cut->revision > oldest && history_bytes >= TIGHT_HISTORY_TIMES * least;
+    cut->revision = oldest + (cut->revision - oldest) / 2;
+    return cut->revision > oldest &&
+           bytes >= kv_max_u64(TIGHT_HISTORY_TIMES * least_cut_bytes(node), half_of_data);
 }
 
 void kv_node_room_turn(struct kv_node *node)
@@ -81,6 +105,7 @@ void kv_node_room_turn(struct kv_node *node)
     Kv__Request request = KV__REQUEST__INIT;
     Kv__Compact compact = KV__COMPACT__INIT;
     struct kv_machine_stats stats;
+    struct kv_room_cut *cut;
 
     if (!status->needs_room) {
         return;
@@ -88,19 +113,26 @@ void kv_node_room_turn(struct kv_node *node)
     kv_machine_stats(node->machine, &stats);
     request.command_case = KV__REQUEST__COMMAND_COMPACT;
     request.compact = &compact;
-    if (!choose_cut(node, &stats, &compact) || !kv_node_propose_own(node, &request)) {
+    compact.revision = kv_machine_revision(node->machine);
+    compact.short_only = cuts_short(node, &stats);
+    if (!(compact.short_only || cuts_long(node, &stats, &compact)) ||
+        !kv_node_propose_own(node, &request)) {
         return;
     }
     KV_REACHED("history-gives-way");
-    node->room_cut.revision = compact.revision;
-    node->room_cut.at_ms = kv_node_now_ns(node) / 1000000;
-    node->room_cut.history_bytes = stats.history_bytes + stats.oldest_bytes;
+    cut = compact.short_only ? &node->short_cut : &node->long_cut;
+    cut->revision = compact.revision;
+    cut->at_ms = kv_node_now_ns(node) / 1000000;
+    cut->history_bytes = compact.short_only
+                             ? stats.short_history_bytes
+                             : stats.history_bytes + stats.oldest_bytes - stats.short_history_bytes;
     KV_LOG(WARN,
            "node",
            "history_cut",
-           "revision=%" PRId64 " bytes=%" PRIu64 " reason=\"%s %s\"",
+           "revision=%" PRId64 " class=%s bytes=%" PRIu64 " reason=\"%s %s\"",
            compact.revision,
-           node->room_cut.history_bytes,
+           compact.short_only ? "short" : "long",
+           cut->history_bytes,
            status->room != KV_ROOM_ENOUGH ? "the disk of this node is"
                                           : "the disks of too many other voters are",
            status->has_room ? "near the reserve" : "at the reserve");

@@ -192,6 +192,23 @@ def test_history_is_cut_before_a_write_is_refused(disks, small):
         assert not any(said(node, "disk_is_short") for node in cluster.nodes.values())
 
 
+@pytest.mark.parametrize("left", [50 * MIB, SHORT], ids=["tight", "short"])
+def test_short_history_goes_before_that_of_configuration(disks, left):
+    with disks(1, 200, [WITH_REDIS]) as cluster:
+        node = cluster.nodes[1]
+        assert cluster.kvctl("config", "set", "short-history", "1").returncode == 0
+        first, second = (node.put(b"app/mode", value).revision for value in (b"old", b"new"))
+        with redis.Redis(HOST, node.ports["redis"]) as program:
+            for _ in range(60):
+                program.set("job", os.urandom(100_000))
+        node.disk.fill(left)
+        wait_until(lambda: node.ask_status().oldest_revision > second + 1, "history is cut")
+        assert said(node, "history_cut .* class=short") and not said(node, "class=long")
+        client = node.client()
+        assert client.get(b"app/mode", at_revision=first).get.kv.value == b"old"
+        client.close()
+
+
 def test_a_full_disk_that_copies_on_write(disks):
     """Each delete overwrites zeros of the log: with a copy it would need a block, and there is none."""
     with disks(1, 600, kind=CopyingDisk) as cluster:
