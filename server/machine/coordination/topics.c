@@ -65,6 +65,7 @@ void kv_topics_deinit(struct kv_topics *topics)
     kv_tree_deinit(&topics->names);
     kv_tree_deinit(&topics->messages);
     kv_tree_deinit(&topics->by_loss);
+    kv_heap_deinit(&topics->spare);
 }
 
 struct kv_topic *kv_topics_find(const struct kv_topics *topics, struct kv_slice name)
@@ -213,6 +214,56 @@ static void remove_topic(struct kv_topics *topics, struct kv_topic *topic)
     free_topic(topic);
 }
 
+/* ---------------------------------------------------------------- spare messages */
+
+static struct kv_record *message_at(const struct kv_topic *topic, size_t i)
+{
+    return topic->messages[(topic->first + i) % topic->capacity];
+}
+
+static bool is_all_spare(const struct kv_topic *topic)
+{
+    return topic->n > 0 && topic->n_spare == topic->n;
+}
+
+/* Takes the topic out of the heap and the count, before it loses messages. */
+static void unlist_spare(struct kv_topics *topics, struct kv_topic *topic)
+{
+    topics->spare_topics -= is_all_spare(topic);
+    if (topic->n_spare > 0) {
+        kv_heap_remove(&topics->spare, &topic->oldest);
+    }
+}
+
+/* Reverses unlist_spare(). Messages become spare when the older ones of other clients are gone. */
+static void list_spare(struct kv_topics *topics, struct kv_topic *topic)
+{
+    for (; topic->n_spare < topic->n && message_at(topic, topic->n_spare)->by_redis;
+         topic->n_spare++) {
+        topics->spare_bytes += kv_message_cost(message_at(topic, topic->n_spare));
+    }
+    topics->spare_topics += is_all_spare(topic);
+    if (topic->n_spare > 0) {
+        const struct kv_topic_position oldest = kv_message_position(message_at(topic, 0));
+
+        topic->oldest = (struct kv_heap_item){oldest.revision, oldest.number, 0};
+        kv_heap_add(&topics->spare, &topic->oldest);
+    }
+}
+
+/* Counts the message that the topic has just got. */
+static void note_newest(struct kv_topics *topics, struct kv_topic *topic, struct kv_record *record)
+{
+    if (topic->n == 1) {
+        list_spare(topics, topic);
+    } else if (topic->n_spare + 1 == topic->n && record->by_redis) {
+        topic->n_spare++;
+        topics->spare_bytes += kv_message_cost(record);
+    } else if (topic->n_spare + 1 == topic->n) {
+        topics->spare_topics--;
+    }
+}
+
 /* ---------------------------------------------------------------- messages */
 
 static void resize_ring(struct kv_topic *topic, size_t capacity)
@@ -230,10 +281,10 @@ static void resize_ring(struct kv_topic *topic, size_t capacity)
 
 void kv_topics_append(struct kv_topics *topics,
                       struct kv_topic *topic,
-                      struct kv_topic_position position,
-                      int64_t time_ms,
-                      struct kv_slice payload)
+                      const struct kv_kept_message *message)
 {
+    const struct kv_topic_position position = message->position;
+    const struct kv_slice payload = message->payload;
     struct kv_slice name = kv_record_key(topic->record);
     uint8_t key[KV_MESSAGE_KEY_BYTES + KV_KEY_BYTES_MAX];
     struct kv_record *record;
@@ -245,7 +296,8 @@ void kv_topics_append(struct kv_topics *topics,
     record = kv_record_new(
         topics->names.slabs, kv_slice_of(key, KV_MESSAGE_KEY_BYTES + name.size), payload.size);
     record->mod_revision = position.revision;
-    record->create_revision = time_ms;
+    record->create_revision = message->time_ms;
+    record->by_redis = message->by_redis;
     if (payload.size > 0) {
         memcpy(record->bytes + kv_record_key_size(record), payload.data, payload.size);
     }
@@ -258,17 +310,33 @@ void kv_topics_append(struct kv_topics *topics,
     topic->bytes += kv_message_cost(record);
     topics->bytes += kv_message_cost(record);
     topics->hash += kv_record_hash(record);
+    note_newest(topics, topic, record);
 }
 
-static void uncount(struct kv_topics *topics, struct kv_topic *topic, struct kv_record *record)
+/* Takes the topic's first or last message out of the tree and the sums, and returns it. */
+static struct kv_record *uncount(struct kv_topics *topics, struct kv_topic *topic, size_t i)
 {
+    struct kv_record *record = message_at(topic, i);
     struct kv_record *found = kv_tree_remove(&topics->messages, kv_record_key(record));
 
     KV_ASSERT(found == record);
+    if (i < topic->n_spare) {
+        topic->n_spare--;
+        topics->spare_bytes -= kv_message_cost(record);
+    }
     topic->n--;
     topic->bytes -= kv_message_cost(record);
     topics->bytes -= kv_message_cost(record);
     topics->hash -= kv_record_hash(record);
+    return record;
+}
+
+/* Takes back the newest message, which no pin has seen. */
+static void undo_newest(struct kv_topics *topics, struct kv_topic *topic)
+{
+    unlist_spare(topics, topic);
+    kv_record_free(topics->names.slabs, uncount(topics, topic, topic->n - 1));
+    list_spare(topics, topic);
 }
 
 /* The n oldest messages of the topic go; with the last one the topic. */
@@ -276,14 +344,15 @@ static void drop_oldest(struct kv_topics *topics, struct kv_topic *topic, size_t
 {
     struct kv_topic_position dropped = {0, 0};
 
+    unlist_spare(topics, topic);
     for (; n > 0; n--) {
-        struct kv_record *record = topic->messages[topic->first];
+        struct kv_record *record = uncount(topics, topic, 0);
 
         dropped = kv_message_position(record);
         topic->first = (topic->first + 1) % topic->capacity;
-        uncount(topics, topic, record);
         kv_tree_retire_record(&topics->messages, record);
     }
+    list_spare(topics, topic);
     if (topic->n == 0) {
         topics->losses++;
         if (kv_topic_position_compare(topics->floor, dropped) < 0) {
@@ -297,6 +366,15 @@ static void drop_oldest(struct kv_topics *topics, struct kv_topic *topic, size_t
     if (topic->capacity > RING_MIN && topic->n < topic->capacity / 4) {
         resize_ring(topic, topic->capacity / 2);
     }
+}
+
+size_t kv_topics_drop_spare(struct kv_topics *topics, bool whole_topic)
+{
+    struct kv_topic *topic = (struct kv_topic *)kv_heap_first(&topics->spare);
+    const size_t n = whole_topic ? topic->n_spare : 1;
+
+    drop_oldest(topics, topic, n);
+    return n;
 }
 
 /* ---------------------------------------------------------------- the command */
@@ -313,9 +391,9 @@ static bool has_excess(const struct kv_topic *topic, const struct kv_topic_reten
 /* The oldest message that is to stay goes when the command succeeds. */
 static void drop_one(struct kv_topics *topics, struct kv_topic *topic)
 {
-    const uint64_t cost =
-        kv_message_cost(topic->messages[(topic->first + topic->n_excess) % topic->capacity]);
+    const uint64_t cost = kv_message_cost(message_at(topic, topic->n_excess));
 
+    topics->spare_excess_bytes += topic->n_excess < topic->n_spare ? cost : 0;
     topic->n_excess++;
     topic->excess_bytes += cost;
     topics->excess_bytes += cost;
@@ -342,19 +420,16 @@ void kv_topics_begin_entry(struct kv_topics *topics)
 
 void kv_topics_publish(struct kv_topics *topics,
                        struct kv_topic *topic,
-                       int64_t revision,
-                       int64_t time_ms,
-                       struct kv_slice payload,
+                       struct kv_kept_message message,
                        const struct kv_topic_retention *retention)
 {
-    const struct kv_topic_position position = {revision, topics->n_new++};
-
+    message.position.number = topics->n_new++;
     if (topic->n_new++ == 0) {
         topic->next_changed = topics->changed;
         topics->changed = topic;
     }
-    topics->new_revision = revision;
-    kv_topics_append(topics, topic, position, time_ms, payload);
+    topics->new_revision = message.position.revision;
+    kv_topics_append(topics, topic, &message);
     for (unsigned i = 0; has_excess(topic, retention) && may_drop(topics, i); i++) {
         drop_one(topics, topic);
     }
@@ -480,7 +555,7 @@ void kv_topics_commit(struct kv_topics *topics)
         }
     }
     topics->n_new = topics->n_drawn = 0;
-    topics->excess_bytes = 0;
+    topics->excess_bytes = topics->spare_excess_bytes = 0;
 }
 
 void kv_topics_undo(struct kv_topics *topics)
@@ -490,12 +565,7 @@ void kv_topics_undo(struct kv_topics *topics)
     undo_transients(topics, 0);
     while ((topic = take_changed(topics))) {
         for (; topic->n_new > 0; topic->n_new--) {
-            struct kv_record *record =
-                topic->messages[(topic->first + topic->n - 1) % topic->capacity];
-
-            uncount(topics, topic, record);
-            /* No pin has seen it. */
-            kv_record_free(topics->names.slabs, record);
+            undo_newest(topics, topic);
         }
         topic->n_excess = 0;
         topic->excess_bytes = 0;
@@ -505,16 +575,16 @@ void kv_topics_undo(struct kv_topics *topics)
     }
     topics->drops_left += topics->n_drawn;
     topics->n_new = topics->n_drawn = 0;
-    topics->excess_bytes = 0;
+    topics->excess_bytes = topics->spare_excess_bytes = 0;
 }
 
 /* The newest message that was to go with the command's success stays. */
 static void keep_one(struct kv_topics *topics, struct kv_topic *topic)
 {
-    const uint64_t cost =
-        kv_message_cost(topic->messages[(topic->first + topic->n_excess - 1) % topic->capacity]);
+    const uint64_t cost = kv_message_cost(message_at(topic, topic->n_excess - 1));
 
     topic->n_excess--;
+    topics->spare_excess_bytes -= topic->n_excess < topic->n_spare ? cost : 0;
     topic->excess_bytes -= cost;
     topics->excess_bytes -= cost;
 }
@@ -523,16 +593,13 @@ static void keep_one(struct kv_topics *topics, struct kv_topic *topic)
 static void take_newest(struct kv_topics *topics, struct kv_topic *topic, uint64_t number)
 {
     for (; topic->n_new > 0; topic->n_new--) {
-        struct kv_record *record = topic->messages[(topic->first + topic->n - 1) % topic->capacity];
-
-        if (kv_message_position(record).number < number) {
+        if (kv_message_position(message_at(topic, topic->n - 1)).number < number) {
             return;
         }
         if (topic->n_excess == topic->n) {
             keep_one(topics, topic);
         }
-        uncount(topics, topic, record);
-        kv_record_free(topics->names.slabs, record);
+        undo_newest(topics, topic);
     }
 }
 
@@ -563,6 +630,10 @@ void kv_topics_undo_since(struct kv_topics *topics,
         }
     }
     topics->n_new = n_new;
+    /* The command may now end without a change, and so without kv_topics_commit(). */
+    if (n_new == 0) {
+        topics->n_drawn = 0;
+    }
 }
 
 /* ---------------------------------------------------------------- age */
@@ -619,6 +690,24 @@ static void check_loss(const struct kv_topics *topics, const struct kv_topic *to
     KV_ASSERT(record && kv_topic_of(record) == topic);
 }
 
+/* T17: the spare messages are the topic's longest run of oldest messages by Redis. Returns their
+ * bytes. */
+static uint64_t check_spare(const struct kv_topics *topics, const struct kv_topic *topic)
+{
+    const struct kv_topic_position oldest = kv_message_position(message_at(topic, 0));
+    uint64_t bytes = 0;
+    size_t n = 0;
+
+    for (; n < topic->n && message_at(topic, n)->by_redis; n++) {
+        bytes += kv_message_cost(message_at(topic, n));
+    }
+    KV_ASSERT(n == topic->n_spare);
+    KV_ASSERT(n == 0 || (topics->spare.items[topic->oldest.at] == &topic->oldest &&
+                         topic->oldest.deadline_ms == oldest.revision &&
+                         topic->oldest.number == oldest.number));
+    return bytes;
+}
+
 /* T1: a topic has messages, its ring holds them in order, and they are behind what was dropped. */
 static uint64_t check_topic(const struct kv_topics *topics, const struct kv_record *name)
 {
@@ -648,10 +737,12 @@ void kv_topics_check_invariants(const struct kv_topics *topics, int64_t revision
     struct kv_tree_cursor cursor;
     int64_t time_ms = 0;
     uint64_t n = 0, bytes = 0, hash = 0, n_lost = 0;
+    uint64_t spare_bytes = 0, n_with_spare = 0, n_all_spare = 0;
 
     kv_tree_check_invariants(&topics->names);
     kv_tree_check_invariants(&topics->messages);
     kv_tree_check_invariants(&topics->by_loss);
+    kv_heap_check_invariants(&topics->spare);
     /* T2: between two commands nothing is half done. */
     KV_ASSERT(!topics->changed && topics->n_new == 0 && topics->excess_bytes == 0);
     KV_ASSERT(topics->floor.revision <= revision);
@@ -662,7 +753,12 @@ void kv_topics_check_invariants(const struct kv_topics *topics, int64_t revision
         n += kv_topic_of(name)->n;
         n_lost += kv_topic_of(name)->loss != 0;
         bytes += kv_topic_of(name)->bytes;
+        spare_bytes += check_spare(topics, kv_topic_of(name));
+        n_with_spare += kv_topic_of(name)->n_spare > 0;
+        n_all_spare += is_all_spare(kv_topic_of(name));
     }
+    KV_ASSERT(spare_bytes == topics->spare_bytes && topics->spare_excess_bytes == 0);
+    KV_ASSERT(n_with_spare == topics->spare.n && n_all_spare == topics->spare_topics);
     /* T3: no message is without a topic; sums are those of what is there. */
     KV_ASSERT(n == kv_tree_count(&topics->messages) && bytes == topics->bytes &&
               hash == topics->hash);

@@ -9,10 +9,14 @@
  * published, a bounded number in an entry, by age when an entry begins. A topic without messages is
  * gone; of all that went, the newest message that was dropped is known (the floor).
  *
- * A transient message is passed on like the others, but is never in a tree. It moves the floor. */
+ * A transient message is passed on like the others, but is never in a tree. It moves the floor.
+ *
+ * A message is spare if Redis's PUBLISH made it and all older messages of its topic. Spare messages
+ * stay only while there is room (state/usage.c). */
 #ifndef KV_MACHINE_TOPICS_H
 #define KV_MACHINE_TOPICS_H
 
+#include "server/machine/store/heap.h"
 #include "server/machine/store/tree/tree.h"
 
 /* Of a message: those of one revision are numbered from 0 in the order of their publication. */
@@ -25,6 +29,13 @@ struct kv_topic_message {
     struct kv_slice topic; /* borrowed for the call */
     struct kv_slice payload;
     bool is_sharded; /* only for SSUBSCRIBE of redis */
+};
+/* A message for a topic to keep. */
+struct kv_kept_message {
+    struct kv_topic_position position;
+    int64_t time_ms;
+    struct kv_slice payload; /* borrowed for the call */
+    bool by_redis;           /* it may become spare */
 };
 static inline int kv_topic_position_compare(struct kv_topic_position a, struct kv_topic_position b)
 {
@@ -44,9 +55,11 @@ struct kv_topic_retention {
 };
 
 struct kv_topic {
+    struct kv_heap_item oldest;  /* with spare messages: the position of the first one */
     struct kv_record *record;    /* in the tree of names */
     struct kv_record **messages; /* ring, oldest first */
     size_t capacity, first, n;
+    size_t n_spare; /* the oldest so many */
     uint64_t bytes;
     uint64_t loss; /* the number of its newest loss; 0: none that the floor does not tell */
     /* By the command being executed. */
@@ -65,8 +78,11 @@ struct kv_topics {
     /* Of any topic, messages up to this revision may be missing: the cluster was restored. 0: it
      * was not. */
     int64_t lost_until;
-    uint64_t bytes; /* of all messages, by content */
-    uint64_t hash;  /* of messages, and of names with what was dropped; without the floor */
+    uint64_t bytes;        /* of all messages, by content */
+    uint64_t hash;         /* of messages, and of names with what was dropped; without the floor */
+    struct kv_heap spare;  /* the topics with spare messages */
+    uint64_t spare_bytes;  /* of these messages; a part of `bytes` */
+    uint64_t spare_topics; /* that have no other messages */
     /* Losses are numbered as they come; topics by that of their newest one. Not of the state. */
     uint64_t losses;
     struct kv_tree by_loss;
@@ -79,9 +95,18 @@ struct kv_topics {
     int64_t new_revision;
     uint64_t n_new;
     uint64_t excess_bytes;
+    uint64_t spare_excess_bytes; /* a part of both excess_bytes and spare_bytes */
     kv_machine_publish_fn publish;
     void *publish_arg;
 };
+
+/* Returns the bytes of the messages that count as data. They are not spare, and they stay if the
+ * running command succeeds. */
+static inline uint64_t kv_topics_data_bytes(const struct kv_topics *topics)
+{
+    return topics->bytes - topics->spare_bytes -
+           (topics->excess_bytes - topics->spare_excess_bytes);
+}
 
 enum { KV_MESSAGE_KEY_BYTES = 16, KV_MESSAGE_BYTES = 40 };
 
@@ -122,15 +147,11 @@ kv_topics_add(struct kv_topics *topics, struct kv_slice name, struct kv_topic_po
 /* Behind all other messages. */
 void kv_topics_append(struct kv_topics *topics,
                       struct kv_topic *topic,
-                      struct kv_topic_position position,
-                      int64_t time_ms,
-                      struct kv_slice payload);
-/* The message of the command being executed, at the revision that it makes. */
+                      const struct kv_kept_message *message);
+/* The message of the command being executed, at the revision that it makes. Numbers it. */
 void kv_topics_publish(struct kv_topics *topics,
                        struct kv_topic *topic,
-                       int64_t revision,
-                       int64_t time_ms,
-                       struct kv_slice payload,
+                       struct kv_kept_message message,
                        const struct kv_topic_retention *retention);
 /* The same of a message that is not kept. Copies it. No topic has its name, unless is_sharded. */
 void kv_topics_publish_transient(struct kv_topics *topics,
@@ -147,10 +168,13 @@ void kv_topics_undo_since(struct kv_topics *topics,
 void kv_topics_begin_entry(struct kv_topics *topics);
 /* Ends what is too old, a bounded number. */
 void kv_topics_expire(struct kv_topics *topics, int64_t now_ms, uint64_t age_ms);
+/* Drops the oldest spare message, between commands. There is one. Returns 1; with whole_topic it
+ * drops all spare messages of that topic, and returns their number. */
+size_t kv_topics_drop_spare(struct kv_topics *topics, bool whole_topic);
 /* When there is something to end; INT64_MAX: never. */
 int64_t kv_topics_next_due_ms(const struct kv_topics *topics, uint64_t age_ms);
 uint64_t kv_topics_hash(const struct kv_topics *topics);
-/* Asserts T1 to T4, and T10. */
+/* Asserts T1 to T4, T10 and T17. */
 void kv_topics_check_invariants(const struct kv_topics *topics, int64_t revision);
 
 #endif

@@ -43,7 +43,7 @@
  *   TOPIC    one for each, by ascending name: u64 revision and number of the newest message that
  *            was dropped; the key is its name
  *   MESSAGE  one for each, in the order of their publication: u64 revision, number in it, cluster
- *            time; key is the topic, value the payload
+ *            time; key is the topic, value the payload; type 1 (machine version 12): by Redis
  *   DROPPED  one for each large collection that an archived event has ended: u64 number; type
  *   BASE     a live key as of the base revision, by ascending key: u64 mod revision, create
  *            revision, version; type. From machine version 11 on, a key that was not live then may
@@ -143,8 +143,8 @@ enum {
     KV_ITEM_DROPS = 0x20,    /* the large collection that was there ended; an element was removed */
 };
 
-/* The type of MARKS, ZONE and CREATED. */
-enum { KV_ITEM_DATED = 1, KV_ITEM_OPEN = 1, KV_ITEM_SHORT = 1 };
+/* The type of MARKS, ZONE, CREATED and MESSAGE. */
+enum { KV_ITEM_DATED = 1, KV_ITEM_OPEN = 1, KV_ITEM_SHORT = 1, KV_ITEM_BY_REDIS = 1 };
 
 /* Of an archived event, above the four bits of its type. */
 enum kv_archived_flag {

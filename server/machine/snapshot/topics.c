@@ -80,7 +80,8 @@ int kv_loader_message(struct kv_machine_loader *loader,
         behind = kv_message_position(before);
         behind_ms = (uint64_t)kv_message_time_ms(before);
     }
-    if (!topic || item->value.size > KV_VALUE_BYTES_MAX || !is_sound(machine, position_of(item)) ||
+    if (!topic || (unsigned)item->type > KV_ITEM_BY_REDIS ||
+        item->value.size > KV_VALUE_BYTES_MAX || !is_sound(machine, position_of(item)) ||
         kv_topic_position_compare(behind, position_of(item)) >= 0 ||
         kv_topic_position_compare(kv_topic_dropped(topic->record), position_of(item)) >= 0 ||
         time_ms < behind_ms || time_ms > (uint64_t)machine->cluster_time_ms) {
@@ -95,7 +96,10 @@ int kv_loader_message(struct kv_machine_loader *loader,
                                 behind.revision,
                                 behind_ms);
     }
-    kv_topics_append(topics, topic, position_of(item), (int64_t)time_ms, item->value);
+    kv_topics_append(topics,
+                     topic,
+                     &(struct kv_kept_message){
+                         position_of(item), (int64_t)time_ms, item->value, item->type != 0});
     return 0;
 }
 

@@ -267,6 +267,7 @@ static bool message_item(struct kv_machine_view *view, struct item *item)
     }
     kv_tree_cursor_prefetch(&view->cursor, RECORDS_AHEAD);
     item->kind = KV_ITEM_MESSAGE;
+    item->type = record->by_redis ? KV_ITEM_BY_REDIS : 0;
     item->key = kv_message_topic(record);
     item->value = kv_record_value(record);
     put_fixed(item, (uint64_t)kv_message_position(record).revision);

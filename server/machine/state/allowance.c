@@ -90,7 +90,8 @@ static uint64_t flood_above(const struct kv_machine *machine, uint64_t least)
 {
     const uint64_t limit = kv_settings_data_limit(&machine->settings);
     const uint64_t dropped = kv_machine_version(machine) >= 11 ? machine->store.dropped_bytes : 0;
-    const uint64_t passing = machine->store.history.bytes + dropped;
+    const uint64_t passing =
+        kv_store_history_bytes(&machine->store) + machine->topics.spare_bytes + dropped;
     uint64_t used, level;
 
     if (passing <= least || limit == 0) {
@@ -125,11 +126,11 @@ uint64_t kv_allowance_loan(const struct kv_machine *machine)
     if (room == 0 || own >= KV_ALLOWANCE_BORROWING_BYTES_MAX) {
         return 0;
     }
-    used = kv_machine_weighed_bytes(machine) + store->history.oldest_bytes + store->dropped_bytes;
+    used = kv_machine_weighed_bytes(machine) + kv_store_oldest_bytes(store) + store->dropped_bytes;
     /* History alone fills the store of a small node. Such a node keeps this much more than the
      * least allowance free for a command (common/budget.c). */
     reserved = kv_min_u64(room / LIMIT_SHARE, less(KV_COMMAND_WRITTEN_BYTES_MAX, own));
-    reserved = kv_min_u64(reserved, store->history.bytes);
+    reserved = kv_min_u64(reserved, kv_store_history_bytes(store));
     return kv_min_u64(less(room + reserved, used), KV_ALLOWANCE_BORROWING_BYTES_MAX - own);
 }
 

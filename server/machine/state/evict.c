@@ -1,5 +1,5 @@
 /* Eviction: the keys of the cache make room, the least recently used first
- * (docs/internals/eviction.md). Each choice depends on the state alone.
+ * (docs/internals/eviction.md). Spare messages go before them. Each choice depends on the state.
  *
  * The order is approximate. The oldest eighth of a sample is evicted, so the keys need no index
  * by their last use. */
@@ -16,6 +16,10 @@ enum {
     DRAWS_MAX = 8192,         /* from one pool for one sample: a few milliseconds */
     MISSES_PER_EVICTION = 64, /* so many drawn keys outside the cache cost as much as an eviction */
 };
+
+/* Of spare messages after one entry: at least 10 MiB, in about 50 ms. It changes only with a
+ * version of the machine. */
+enum { SPARE_DROPS_MAX = 262144 };
 
 /* What to evict. */
 struct demand {
@@ -70,9 +74,10 @@ static void draw(const struct kv_machine *machine,
 {
     const struct kv_store *store = &machine->store;
     /* After a sample without a hit, the next one must draw other keys. */
-    const uint64_t salt = pool->kind == KV_POOL_PREFIX && !store->shards
-                              ? 0
-                              : (machine->applied_index << 32) + sample->n_misses;
+    const uint64_t salt =
+        pool->kind == KV_POOL_PREFIX && pool->n_cached == pool->count && !store->shards
+            ? 0
+            : (machine->applied_index << 32) + sample->n_misses;
     const struct kv_record *records[KV_TREE_PREFETCH_KEYS];
 
     for (uint64_t i = 0; i < n && sample->n < 2 * (size_t)KV_EVICT_SAMPLES_MAX; i++) {
@@ -248,11 +253,53 @@ static bool has_cache(const struct kv_machine *machine)
     return kv_cache_exists(&scope);
 }
 
+/* ---------------------------------------------------------------- spare messages */
+
+/* A cache evicts above its fill limit, so no spare message may stay there. */
+static uint64_t spare_room(const struct kv_machine *machine)
+{
+    const uint64_t room = kv_machine_spare_room(machine);
+    const uint64_t limit = fill_limit(&machine->settings);
+    const uint64_t below = limit - kv_min_u64(limit, kv_machine_held_bytes(machine));
+    const struct demand cache = {.scope = kv_machine_cache_scope(machine)};
+
+    return limit != 0 && machine->topics.spare_bytes > below && has_keys(machine, &cache)
+               ? kv_min_u64(room, below)
+               : room;
+}
+
+static bool has_excess_topics(const struct kv_machine *machine)
+{
+    return machine->topics.spare_topics > 0 &&
+           kv_tree_count(&machine->topics.names) > machine->settings.topics;
+}
+
+static bool must_drop_spare(const struct kv_machine *machine)
+{
+    return machine->topics.spare_bytes > 0 &&
+           (has_excess_topics(machine) || machine->topics.spare_bytes > spare_room(machine));
+}
+
+static void drop_spare(struct kv_machine *machine)
+{
+    struct kv_topics *topics = &machine->topics;
+    const uint64_t room = spare_room(machine), before = topics->spare_bytes;
+
+    for (size_t n = 0;
+         n < SPARE_DROPS_MAX && (topics->spare_bytes > room || has_excess_topics(machine));) {
+        n += kv_topics_drop_spare(topics, has_excess_topics(machine));
+        kv_fiber_step();
+    }
+    machine->store.dropped_bytes += before - topics->spare_bytes;
+}
+
+/* ---------------------------------------------------------------- the moments */
+
 bool kv_machine_must_evict(const struct kv_machine *machine)
 {
     struct demand demand;
 
-    return has_cache(machine) && next_demand(machine, &demand);
+    return must_drop_spare(machine) || (has_cache(machine) && next_demand(machine, &demand));
 }
 
 void kv_machine_evict(struct kv_machine *machine)
@@ -261,6 +308,9 @@ void kv_machine_evict(struct kv_machine *machine)
         kv_history_end_sequence(&machine->store.history) - machine->entry_sequence;
     struct demand demand;
 
+    if (must_drop_spare(machine)) {
+        drop_spare(machine);
+    }
     if (!has_cache(machine)) {
         return;
     }

@@ -120,15 +120,17 @@ uint64_t kv_machine_key_bytes(const struct kv_machine *machine, const struct kv_
 /* Of keys, values and elements with their overhead. */
 uint64_t kv_machine_live_bytes(const struct kv_machine *machine);
 /* The same with sessions, leases and scripts: all that counts against the data limit, except
- * history. */
+ * history and spare messages. */
 uint64_t kv_machine_held_bytes(const struct kv_machine *machine);
-/* What counts against the data limit: live data, sessions with their answers, history. */
+/* What counts against the data limit: the held bytes, history and spare messages. */
 uint64_t kv_machine_used_bytes(const struct kv_machine *machine);
 /* Returns what counts against memory-room: the same, with the whole weight of each key. */
 uint64_t kv_machine_weighed_bytes(const struct kv_machine *machine);
 /* Derives data-room from memory-room, if that is set. Runs after each request of the log. */
 void kv_machine_update_data_room(struct kv_machine *machine);
-/* What history may take. */
+/* Returns what spare messages may take beside data and history. */
+uint64_t kv_machine_spare_room(const struct kv_machine *machine);
+/* Returns what the data limit leaves for both classes of history; UINT64_MAX: there is no limit. */
 uint64_t kv_machine_history_room(const struct kv_machine *machine);
 /* KV_NO_SPACE: a command has made the live data larger than before, and than the data limit. */
 int kv_machine_check_space(const struct kv_machine *machine,
@@ -140,7 +142,7 @@ int kv_machine_check_room(const struct kv_machine *machine,
                           uint64_t bytes,
                           struct kv_refusal *refusal) KV_MUST_CHECK;
 
-/* --- evict.c: these do nothing without a cache --- */
+/* --- evict.c --- */
 static inline struct kv_cache_scope kv_machine_cache_scope(const struct kv_machine *machine)
 {
     const struct kv_machine_settings *settings = &machine->settings;
@@ -155,7 +157,8 @@ void kv_machine_evict_for_changes(struct kv_machine *machine,
                                   uint64_t live_before);
 /* Likewise, so that `more` bytes fit the data limit. Stops when `most` bytes are freed. */
 void kv_machine_evict_for_bytes(struct kv_machine *machine, uint64_t more, uint64_t most);
-/* Evicts after the commands of an entry, a bounded number of keys in a revision of their own. */
+/* Runs after the commands of an entry. Drops a bounded number of spare messages, and evicts a
+ * bounded number of keys in a revision of their own. */
 void kv_machine_evict(struct kv_machine *machine);
 /* Returns whether kv_machine_evict() has something to do. */
 bool kv_machine_must_evict(const struct kv_machine *machine);

@@ -1,7 +1,7 @@
 /* The data limit: what the store holds, by content alone, so that all nodes decide alike whatever
  * their allocators, pins and reclamation do. Live data has the first claim: history gets what is
  * left of the limit, and when that is nothing, commands that make the live data larger are refused.
- */
+ * Spare messages of topics share that rest with history; the larger of the two is cut first. */
 #include "common/math/min_max.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/store/pack/weight.h"
@@ -35,8 +35,7 @@ static uint64_t live_bytes_in(const struct kv_machine *machine, uint32_t version
                               ? counted_part(store->weight, version)
                               : store->data_bytes + KEY_BYTES * kv_tree_count(&store->tree);
 
-    /* What goes with the running command's success is as good as gone. */
-    return keys + machine->topics.bytes - machine->topics.excess_bytes;
+    return keys + kv_topics_data_bytes(&machine->topics);
 }
 
 uint64_t kv_machine_live_bytes(const struct kv_machine *machine)
@@ -56,9 +55,18 @@ uint64_t kv_machine_held_bytes(const struct kv_machine *machine)
     return kv_machine_live_bytes(machine) + other_bytes(machine);
 }
 
+/* Of what gives way to data. */
+static uint64_t yielding_bytes(const struct kv_machine *machine)
+{
+    const struct kv_topics *topics = &machine->topics;
+
+    return kv_store_history_bytes(&machine->store) + topics->spare_bytes -
+           topics->spare_excess_bytes;
+}
+
 uint64_t kv_machine_used_bytes(const struct kv_machine *machine)
 {
-    return kv_machine_live_bytes(machine) + other_bytes(machine) + machine->store.history.bytes;
+    return kv_machine_held_bytes(machine) + yielding_bytes(machine);
 }
 
 uint64_t kv_machine_held_bytes_in(const struct kv_machine *machine, uint32_t version)
@@ -68,7 +76,7 @@ uint64_t kv_machine_held_bytes_in(const struct kv_machine *machine, uint32_t ver
 
 uint64_t kv_machine_weighed_bytes(const struct kv_machine *machine)
 {
-    return kv_machine_held_bytes_in(machine, KV_WEIGHT_VERSION) + machine->store.history.bytes;
+    return kv_machine_held_bytes_in(machine, KV_WEIGHT_VERSION) + yielding_bytes(machine);
 }
 
 uint64_t kv_machine_data_room_in(const struct kv_machine *machine,
@@ -102,16 +110,31 @@ bool kv_machine_is_overfull(const struct kv_machine *machine)
     return limit != 0 && kv_machine_live_bytes(machine) > limit && !kv_machine_must_evict(machine);
 }
 
+/* Returns what the held bytes leave of a data limit. */
+static uint64_t free_bytes(const struct kv_machine *machine, uint64_t limit)
+{
+    return limit - kv_min_u64(limit, kv_machine_held_bytes(machine));
+}
+
+uint64_t kv_machine_spare_room(const struct kv_machine *machine)
+{
+    const uint64_t limit = kv_settings_data_limit(&machine->settings);
+    const uint64_t left = free_bytes(machine, limit);
+    const uint64_t history =
+        kv_store_history_bytes(&machine->store) + kv_store_oldest_bytes(&machine->store);
+
+    return limit == 0 ? UINT64_MAX : left - kv_min_u64(history, left / 2);
+}
+
 uint64_t kv_machine_history_room(const struct kv_machine *machine)
 {
     const uint64_t limit = kv_settings_data_limit(&machine->settings);
-    const uint64_t live = kv_machine_live_bytes(machine) + other_bytes(machine);
+    const uint64_t left = free_bytes(machine, limit);
+    const uint64_t spare = kv_min_u64(machine->topics.spare_bytes, left - left / 2);
     /* A move needs some history, and a full shard needs the move. */
     const uint64_t least = kv_moves_is_source(&machine->store) ? OVERDRAFT_BYTES : 0;
-    const uint64_t room = kv_max_u64(limit > live ? limit - live : 0, least);
 
-    return limit == 0 || room > machine->settings.history_bytes ? machine->settings.history_bytes
-                                                                : room;
+    return limit == 0 ? UINT64_MAX : kv_max_u64(left - spare, least);
 }
 
 static int no_space(const struct kv_machine *machine,

@@ -134,7 +134,7 @@ static uint64_t weigh_prefix(const struct kv_machine *machine)
     }
     /* A sample misses rare large values, so what the other keys leave is a second estimate. It is
      * exact if they are few. */
-    others = weigh(machine, 0, first) + machine->topics.bytes +
+    others = weigh(machine, 0, first) + kv_topics_data_bytes(&machine->topics) +
              weigh(machine, first + count, kv_tree_count(tree) - first - count);
     if (cache + others < live || (others <= live && kv_tree_count(tree) - count <= WEIGHED_KEYS)) {
         return live - others;
@@ -146,12 +146,15 @@ uint64_t kv_machine_estimate_cache_bytes(const struct kv_machine *machine)
 {
     const struct kv_cache_scope scope = kv_machine_cache_scope(machine);
     const uint64_t live = kv_machine_live_bytes(machine);
-    uint64_t bytes = weigh_prefix(machine);
+    uint64_t bytes = 0;
     struct kv_cache_pools pools;
 
     kv_cache_find_pools(&machine->store, &scope, &pools);
     for (const struct kv_cache_pool *pool = pools.all; pool < pools.all + pools.n; pool++) {
-        for (uint64_t i = 0; i < WEIGHED_KEYS && pool->kind != KV_POOL_PREFIX; i++) {
+        const bool is_plain = pool->kind == KV_POOL_PREFIX && pool->n_cached == pool->count;
+
+        bytes += is_plain ? weigh_prefix(machine) : 0;
+        for (uint64_t i = 0; i < WEIGHED_KEYS && !is_plain; i++) {
             const struct kv_record *record =
                 kv_cache_nth(&machine->store, &scope, pool, pool->count * i / WEIGHED_KEYS);
 
@@ -159,5 +162,5 @@ uint64_t kv_machine_estimate_cache_bytes(const struct kv_machine *machine)
                 record ? kv_machine_key_bytes(machine, record) * pool->count / WEIGHED_KEYS : 0;
         }
     }
-    return bytes < live ? bytes : live;
+    return (bytes < live ? bytes : live) + machine->topics.spare_bytes;
 }

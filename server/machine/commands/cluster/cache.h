@@ -12,8 +12,8 @@ bool kv_machine_cache_reads_are_urgent(struct kv_machine *machine, int64_t repor
 /* Gives the keys, and forgets them. They are borrowed until the next command. */
 void kv_machine_take_cache_reads(struct kv_machine *machine, Kv__CacheUse *ret_report);
 
-/* Estimates how much of the data limit the keys of the cache take, from a bounded sample of keys.
- * It errs on the high side, and is exact for a cache of few keys. */
+/* Estimates how much of the data limit the keys of the cache and spare messages take, from a
+ * bounded sample of keys. It errs on the high side, and is exact for a cache of few keys. */
 uint64_t kv_machine_estimate_cache_bytes(const struct kv_machine *machine);
 
 #endif

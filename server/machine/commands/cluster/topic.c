@@ -10,6 +10,8 @@
 
 /* Of one topic of a list besides its name. */
 enum { INFO_OVERHEAD_BYTES = 64 };
+/* From this machine version on the messages of Redis's PUBLISH can be spare. */
+enum { SPARE_VERSION = 12 };
 
 static int check_topic(ProtobufCBinaryData topic, struct kv_error *ret_error)
 {
@@ -120,16 +122,23 @@ publish_kept(struct kv_machine *machine, const Kv__Publish *command, struct kv_a
     struct kv_slice name = kv_slice_of_proto(command->topic);
     struct kv_topics *topics = &machine->topics;
     struct kv_topic *topic = kv_topics_find(topics, name);
+    /* The end of the entry drops the topics of spare messages that exceed the limit. */
+    const uint64_t n_topics = kv_tree_count(&topics->names) - topics->spare_topics;
+    const struct kv_kept_message message = {
+        .position.revision = machine->store.revision + 1,
+        .time_ms = machine->cluster_time_ms,
+        .payload = kv_slice_of_proto(command->payload),
+        .by_redis = command->transient && kv_machine_version(machine) >= SPARE_VERSION};
     int status;
 
-    if (!topic && kv_tree_count(&topics->names) >= machine->settings.topics) {
+    if (!topic && n_topics >= machine->settings.topics) {
         answer->refusal.hint.limit = (char *)(uintptr_t) "topic-limit";
         answer->refusal.hint.limit_value = machine->settings.topics;
         return kv_error_set(&answer->refusal.error,
                             KV_BUSY,
                             "there are %" PRIu64 " topics, the limit is %" PRIu64
                             " (setting topic-limit); those without messages go",
-                            kv_tree_count(&topics->names),
+                            n_topics,
                             machine->settings.topics);
     }
     /* Retention drops older messages only when the command has succeeded. */
@@ -142,9 +151,7 @@ publish_kept(struct kv_machine *machine, const Kv__Publish *command, struct kv_a
     }
     kv_topics_publish(topics,
                       topic,
-                      machine->store.revision + 1,
-                      machine->cluster_time_ms,
-                      kv_slice_of_proto(command->payload),
+                      message,
                       &(struct kv_topic_retention){machine->settings.topic_messages,
                                                    machine->settings.topic_bytes});
     return 0;
