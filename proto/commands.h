@@ -219,6 +219,8 @@ enum kv_command_flags {
     X(role_list, ROLE_LIST, READ, 0, ROOT)                                           \
     X(quota_set, QUOTA_SET, WRITE, 0, OPERATE)                                       \
     X(quota_list, QUOTA_LIST, READ, 0, OPERATE)                                      \
+    X(protect, PROTECT, WRITE, 0, OPERATE)                                           \
+    X(protect_list, PROTECT_LIST, READ, 0, OPERATE)                                  \
     X(auth_report, AUTH_REPORT, NODE, KV_REPEATABLE, ROOT)                           \
     X(usage_report, USAGE_REPORT, NODE, KV_REPEATABLE, OPERATE)                      \
     /* shards */                                                                     \

@@ -5,6 +5,9 @@
 
 #include <stdint.h>
 
+/* From this machine version on prefixes can be protected from eviction and flushes. */
+enum { KV_PROTECT_VERSION = 12 };
+
 enum kv_eviction_policy {
     KV_EVICTION_NONE,
     KV_EVICTION_ALLKEYS_LRU,

@@ -154,12 +154,13 @@ struct kv_redis_client {
     _Atomic uint32_t n_topics; /* channels and patterns that it has subscribed to */
     _Atomic uint32_t n_of_kind[KV_REDIS_KINDS];
     struct kv_redis_tracking tracking;
-    bool lacks_channels; /* of an older cluster: PUBLISH makes a topic, and no event is notified */
-    const char *version; /* of Redis, that it is told; static */
-    uint8_t shard_mode;  /* Kv__ShardMode; off for a script */
-    bool runs_exec;      /* the commands of a transaction are being translated */
-    uint64_t exec_steps; /* that their payloads have taken */
-    uint64_t pause_ns;   /* translation pauses when the host's clock reaches it; 0: never */
+    bool lacks_channels;  /* of an older cluster: PUBLISH makes a topic, and no event is notified */
+    bool keeps_protected; /* its flushes set Delete.keep_protected */
+    const char *version;  /* of Redis, that it is told; static */
+    uint8_t shard_mode;   /* Kv__ShardMode; off for a script */
+    bool runs_exec;       /* the commands of a transaction are being translated */
+    uint64_t exec_steps;  /* that their payloads have taken */
+    uint64_t pause_ns;    /* translation pauses when the host's clock reaches it; 0: never */
     struct kv_redis_slices *slices; /* of a large command that has paused; else NULL */
     uint64_t named_master_id;       /* the node that SENTINEL last named to it; 0: none */
     uint64_t opened_ns;

@@ -39,6 +39,7 @@ bool kv_machine_reader_can(const Kv__Request *request)
     case KV__REQUEST__COMMAND_USER_LIST:
     case KV__REQUEST__COMMAND_ROLE_LIST:
     case KV__REQUEST__COMMAND_QUOTA_LIST:
+    case KV__REQUEST__COMMAND_PROTECT_LIST:
     case KV__REQUEST__COMMAND_SHARD_GET:
     case KV__REQUEST__COMMAND_MOVE_READ:
     case KV__REQUEST__COMMAND_REVISION_AT:

@@ -1,9 +1,10 @@
-/* Quotas of prefixes, and the usage of a node. All calls need kvd 0.9.0, and a role with operate
- * (KV_PERMISSION). Conventions (status, threads, memory, retries): kv/client.h. */
+/* Quotas and protection of prefixes, and the usage of a node. All calls need kvd 0.9.0, and a role
+ * with operate (KV_PERMISSION). Conventions (status, threads, memory, retries): kv/client.h. */
 #ifndef KV_QUOTA_H
 #define KV_QUOTA_H
 
 #include <kv/client.h>
+#include <kv/elements.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -78,6 +79,24 @@ int kv_usage_report(struct kv_client *client,
                     struct kv_usage_report *ret_report,
                     struct kv_error *ret_error) KV_MUST_CHECK;
 void kv_usage_report_free(struct kv_usage_report *report);
+
+/* Keeps the keys of a prefix from FLUSHDB, FLUSHALL, SWAPDB, Memcached's flush_all and eviction.
+ * The empty prefix stands for all keys. These three calls need kvd 0.12.0 (KV_UNSUPPORTED).
+ * KV_TOO_LARGE: it has more than 1024 bytes, there are 1024, or all would have more than 48 KiB. */
+int kv_protect(struct kv_client *client,
+               struct kv_bytes prefix,
+               const struct kv_call_options *options,
+               struct kv_error *ret_error) KV_MUST_CHECK;
+/* Removes exactly this prefix. KV_NOT_FOUND. */
+int kv_unprotect(struct kv_client *client,
+                 struct kv_bytes prefix,
+                 const struct kv_call_options *options,
+                 struct kv_error *ret_error) KV_MUST_CHECK;
+/* Gives all protected prefixes in ascending order; kv_elements_free() frees them. */
+int kv_protect_list(struct kv_client *client,
+                    const struct kv_call_options *options,
+                    struct kv_elements *ret_prefixes,
+                    struct kv_error *ret_error) KV_MUST_CHECK;
 
 #ifdef __cplusplus
 }

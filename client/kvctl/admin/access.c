@@ -4,6 +4,7 @@
 #include "client/lib/blocking.h"
 #include "client/lib/bytes.h"
 #include "common/text/spelling.h"
+#include "proto/bytes.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -20,6 +21,19 @@ int kvctl_check_exclusive(struct kvctl *kvctl, enum kvctl_option_id one, enum kv
                            kvctl_options[one].name,
                            kvctl_options[other].name);
     }
+    return KVCTL_OK;
+}
+
+int kvctl_read_prefix(struct kvctl *kvctl, ProtobufCBinaryData *ret_prefix)
+{
+    const struct kvctl_args *args = &kvctl->args;
+    const char *prefix = args->n_arguments ? args->arguments[0] : "";
+
+    if ((args->n_arguments > 0) == args->set[KVCTL_ALL] || (args->n_arguments > 0 && !prefix[0])) {
+        return kvctl_usage(
+            kvctl, "%s needs either a PREFIX that is not empty, or --all", args->command->name);
+    }
+    *ret_prefix = kv_proto_str(prefix);
     return KVCTL_OK;
 }
 

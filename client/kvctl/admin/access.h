@@ -19,6 +19,8 @@ struct kvctl_grants {
 };
 /* Reads KVCTL_GRANT_ARGUMENTS, which follow the name of the user or role. */
 int kvctl_read_grants(struct kvctl *kvctl, bool revokes, struct kvctl_grants *ret_grants);
+/* Reads PREFIX or --all. It refuses an empty PREFIX, which is an unset variable of a script. */
+int kvctl_read_prefix(struct kvctl *kvctl, ProtobufCBinaryData *ret_prefix);
 /* Refuses two options that contradict each other. */
 int kvctl_check_exclusive(struct kvctl *kvctl,
                           enum kvctl_option_id one,

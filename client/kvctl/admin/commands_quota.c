@@ -6,20 +6,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-/* PREFIX or --all. An empty PREFIX is a variable of a script that is not set. */
-static int read_prefix(struct kvctl *kvctl, ProtobufCBinaryData *ret_prefix)
-{
-    const struct kvctl_args *args = &kvctl->args;
-    const char *prefix = args->n_arguments ? args->arguments[0] : "";
-
-    if ((args->n_arguments > 0) == args->set[KVCTL_ALL] || (args->n_arguments > 0 && !prefix[0])) {
-        return kvctl_usage(
-            kvctl, "%s needs either a PREFIX that is not empty, or --all", args->command->name);
-    }
-    *ret_prefix = kv_proto_str(prefix);
-    return KVCTL_OK;
-}
-
 static bool begins_with(const Kv__QuotaUse *use, ProtobufCBinaryData prefix)
 {
     return use->quota && use->quota->prefix.len >= prefix.len &&
@@ -70,7 +56,7 @@ static int run_set(struct kvctl *kvctl)
     Kv__Quota quota = KV__QUOTA__INIT;
     const Kv__QuotaListResult *found;
     Kv__Reply *reply = NULL;
-    int code = read_prefix(kvctl, &find.from);
+    int code = kvctl_read_prefix(kvctl, &find.from);
 
     find.limit = 1;
     code = code ? code : kvctl_check_any_option(kvctl);
@@ -96,7 +82,7 @@ static int run_set(struct kvctl *kvctl)
 static int run_delete(struct kvctl *kvctl)
 {
     Kv__Quota quota = KV__QUOTA__INIT;
-    const int code = read_prefix(kvctl, &quota.prefix);
+    const int code = kvctl_read_prefix(kvctl, &quota.prefix);
 
     return code ? code : send_change(kvctl, &quota, true);
 }

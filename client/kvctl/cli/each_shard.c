@@ -1,5 +1,5 @@
-/* Each shard has its own users, roles, quotas, settings and functions. A change goes to all shards
- * in turn, unless --shard or --local chooses one. */
+/* Each shard has its own users, roles, quotas, protected prefixes, settings and functions. A change
+ * goes to all shards in turn, unless --shard or --local chooses one. */
 #include "client/kvctl/cli/login.h"
 #include "client/kvctl/cli/routing.h"
 #include "client/lib/core/session.h"
@@ -94,6 +94,7 @@ bool kvctl_is_for_each_shard(Kv__Request__CommandCase command)
     case KV__REQUEST__COMMAND_ROLE_SET:
     case KV__REQUEST__COMMAND_ROLE_DELETE:
     case KV__REQUEST__COMMAND_QUOTA_SET:
+    case KV__REQUEST__COMMAND_PROTECT:
     case KV__REQUEST__COMMAND_CONFIG_SET:
     case KV__REQUEST__COMMAND_LIBRARY_LOAD:
     case KV__REQUEST__COMMAND_LIBRARY_DELETE:

@@ -3,6 +3,7 @@
 #include "client/kvctl/cli/progress.h"
 #include "client/kvctl/cli/request.h"
 #include "client/kvctl/config/config.h"
+#include "client/kvctl/config/protect.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -442,6 +443,19 @@ static int raise_for_file(struct kvctl *kvctl, const struct kvctl_document *want
                : KVCTL_OK;
 }
 
+static void warn_of_eviction(struct kvctl *kvctl, const struct kvctl_document *wanted)
+{
+    struct kvctl_exposure exposure = {.kvctl = kvctl};
+
+    for (size_t i = 0; i < wanted->n_entries; i++) {
+        const struct kv_bytes key = wanted->entries[i].key;
+
+        kvctl_exposure_add(&exposure, kv_slice_of(key.data, key.size));
+    }
+    kvctl_exposure_warn_of_eviction(&exposure);
+    kvctl_exposure_deinit(&exposure);
+}
+
 int kvctl_run_import(struct kvctl *kvctl)
 {
     bool whole = kvctl->args.set[KVCTL_DELETE_MISSING];
@@ -486,6 +500,9 @@ int kvctl_run_import(struct kvctl *kvctl)
                         &wanted,
                         !atomic,
                         "import without --atomic, or import the file in parts with --prefix P");
+    }
+    if (code == KVCTL_OK) {
+        warn_of_eviction(kvctl, &wanted);
     }
     kv_arena_deinit(&arena);
     return code;

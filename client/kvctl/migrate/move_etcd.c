@@ -2,6 +2,7 @@
  * watch continues from there. No event tells of the renewal of a lease, so each lease is looked at
  * again when half of its time in the cluster has passed. */
 #include "client/kvctl/config/config.h"
+#include "client/kvctl/config/protect.h"
 #include "client/kvctl/migrate/move.h"
 #include "client/kvctl/migrate/move_grpc.h"
 #include "client/kvctl/migrate/move_kvd.h"
@@ -9,6 +10,7 @@
 #include "common/names.h"
 #include "proto/bytes.h"
 #include "proto/etcd.pb-c.h"
+#include "proto/eviction.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -35,6 +37,8 @@ struct etcd {
     struct kv_dlist leases; /* in the order in which they were first named */
     bool is_written;        /* a page has shown a later revision than that of the pass */
     bool has_listed_users;
+    struct kvctl_exposure exposure; /* of the first whole pass */
+    bool has_told_exposure;
     struct kvctl_kvd_source kvd;
     int64_t tend_ms;
     int64_t renewals[KV_LEASE_KEEP_ALIVE_MAX];
@@ -449,6 +453,9 @@ static void copy_key(struct etcd *etcd, const Etcd__KeyValue *kv)
     if (kvctl_kvd_source_refuse(&etcd->kvd, kv_slice_of_proto(kv->key))) {
         return;
     }
+    if (!etcd->has_told_exposure) {
+        kvctl_exposure_add(&etcd->exposure, kv_slice_of_proto(kv->key));
+    }
     if (kv->lease != 0 && !need_lease(etcd, kv->lease)) {
         if (kvctl_move_goes_on(move)) {
             move->counts.keys++;
@@ -530,6 +537,19 @@ static bool copy_page(struct etcd *etcd, struct kv_buf *from)
     return true;
 }
 
+static void tell_exposure(struct etcd *etcd)
+{
+    if (kvctl_move_goes_on(etcd->move) && !etcd->move->needs_pass && !etcd->has_told_exposure) {
+        kvctl_progress_end(&etcd->move->progress);
+        kvctl_exposure_warn_of_eviction(&etcd->exposure);
+        if (etcd->move->machine_version >= KV_PROTECT_VERSION) {
+            kvctl_exposure_warn_of_flush(&etcd->exposure);
+        }
+        etcd->has_told_exposure = true;
+    }
+    kvctl_exposure_deinit(&etcd->exposure);
+}
+
 static void copy(void *arg)
 {
     struct etcd *etcd = arg;
@@ -550,6 +570,7 @@ static void copy(void *arg)
     if (kvctl_move_goes_on(etcd->move) && !etcd->has_listed_users) {
         warn_of_users(etcd);
     }
+    tell_exposure(etcd);
     if (etcd->is_written) {
         kvctl_move_warn_of_writers(etcd->move);
     }
@@ -683,7 +704,7 @@ static bool make_range(struct etcd *etcd, struct kv_bytes prefix)
 
 void kvctl_move_from_etcd(struct kvctl_move *move)
 {
-    struct etcd etcd = {.move = move};
+    struct etcd etcd = {.move = move, .exposure.kvctl = move->kvctl};
     const struct kvctl_move_source source = {
         connect_etcd, copy, follow, NULL, disconnect_etcd, &etcd};
 

@@ -104,6 +104,7 @@ bool kvctl_shards_number(struct kvctl_shards *shards, const char *text, uint32_t
 enum kvctl_common {
     KVCTL_COMMON_SETTINGS,
     KVCTL_COMMON_QUOTAS,
+    KVCTL_COMMON_PROTECTED,
     KVCTL_COMMON_FUNCTIONS,
     KVCTL_COMMON_ROLES,
     KVCTL_COMMON_USERS,

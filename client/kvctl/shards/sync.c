@@ -125,6 +125,30 @@ static int delete_quota(struct kvctl_shards *shards, uint32_t shard, ProtobufCBi
     return kvctl_shards_call(shards, shard, KVCTL_REQUEST(QUOTA_SET, quota_set, &set), NULL);
 }
 
+/* An older machine version protects nothing. */
+static int read_protected(struct catalog *catalog)
+{
+    Kv__ProtectList list = KV__PROTECT_LIST__INIT;
+    const int status = ask(catalog, KVCTL_REQUEST(PROTECT_LIST, protect_list, &list));
+
+    for (size_t i = 0; status == 0 && i < catalog->page->protect_list->n_elements; i++) {
+        Kv__Protect command = KV__PROTECT__INIT;
+
+        command.prefix = catalog->page->protect_list->elements[i];
+        add(catalog, command.prefix, KVCTL_REQUEST(PROTECT, protect, &command));
+    }
+    return status == KV_UNSUPPORTED ? 0 : status;
+}
+
+static int delete_protected(struct kvctl_shards *shards, uint32_t shard, ProtobufCBinaryData name)
+{
+    Kv__Protect command = KV__PROTECT__INIT;
+
+    command.prefix = name;
+    command.remove = true;
+    return kvctl_shards_call(shards, shard, KVCTL_REQUEST(PROTECT, protect, &command), NULL);
+}
+
 /* All libraries are one item, because a function may have changed its library. */
 static int read_functions(struct catalog *catalog)
 {
@@ -289,6 +313,7 @@ static const struct {
 } kinds[KVCTL_N_COMMON] = {
     [KVCTL_COMMON_SETTINGS] = {"settings", read_settings, NULL},
     [KVCTL_COMMON_QUOTAS] = {"quotas", read_quotas, delete_quota},
+    [KVCTL_COMMON_PROTECTED] = {"protection", read_protected, delete_protected},
     [KVCTL_COMMON_FUNCTIONS] = {"functions", read_functions, delete_functions},
     [KVCTL_COMMON_ROLES] = {"roles", read_roles, delete_role},
     [KVCTL_COMMON_USERS] = {"users", read_users, delete_user},

@@ -2,6 +2,7 @@
  * words their errors. So they mean what they mean on the Redis port, which need not be open. */
 #include "client/kvctl/shell/script.h"
 #include "proto/commands.h"
+#include "proto/eviction.h"
 #include "proto/redis/command.h"
 
 #include <ctype.h>
@@ -203,7 +204,7 @@ static void add(struct command *command, size_t size_bytes)
     struct redis *redis = command->redis;
     struct kvctl_script *script = redis->script;
     struct kvctl_batch_entry entry = {.request = command->call ? command->call->request : NULL,
-                                      .options = kvctl_call_options(&script->own),
+                                      .options = kvctl_call_options(script->shell.kvctl),
                                       .done = on_done,
                                       .arg = command};
 
@@ -243,6 +244,23 @@ static void refuse(struct redis *redis, const char *text, size_t size_bytes)
     add(command, size_bytes);
 }
 
+/* An older cluster refuses Delete.keep_protected. Without an answer the keys count as protected. */
+static bool may_protect(struct kvctl_script *script)
+{
+    const struct kv_call_options options = kvctl_call_options(script->shell.kvctl);
+    Kv__Status command = KV__STATUS__INIT;
+    Kv__Reply *reply = NULL;
+    const int status = kvctl_ask(script->shell.kvctl->client,
+                                 KVCTL_REQUEST(STATUS, status, &command),
+                                 &options,
+                                 &reply,
+                                 NULL);
+    const bool may = status != 0 || reply->status->active_machine_version >= KV_PROTECT_VERSION;
+
+    kv_reply_free(reply);
+    return may;
+}
+
 static void translate(struct redis *redis, const struct kv_redis_words *words)
 {
     const struct kv_redis_command *row = kv_redis_command_find(words->words[0]);
@@ -262,6 +280,9 @@ static void translate(struct redis *redis, const struct kv_redis_words *words)
                      row->name);
         refuse(redis, why.message, words->bytes.size);
         return;
+    }
+    if (row && row->translate == kv_redis_translate_flush && !redis->client.keeps_protected) {
+        redis->client.keeps_protected = may_protect(redis->script);
     }
     command = begin_command(redis);
     command->call = kv_redis_translate(&redis->client, &redis->script->arena, words, &out);

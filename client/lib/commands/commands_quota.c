@@ -1,4 +1,4 @@
-/* The typed calls on quotas and usage. */
+/* The typed calls on quotas, usage and protected prefixes. */
 #include "client/lib/commands/typed.h"
 
 #include <kv/quota.h>
@@ -149,4 +149,40 @@ void kv_usage_report_free(struct kv_usage_report *report)
         kv_typed_memory_free(report->memory);
         *report = (struct kv_usage_report){0};
     }
+}
+
+static int set_protection(const struct kv_typed *typed, struct kv_bytes prefix, bool remove)
+{
+    Kv__Protect command = KV__PROTECT__INIT;
+
+    command.prefix = kv_bytes_to_proto(prefix);
+    command.remove = remove;
+    return kv_typed_plain(typed, KV__REQUEST__COMMAND_PROTECT, &command);
+}
+
+int kv_protect(struct kv_client *client,
+               struct kv_bytes prefix,
+               const struct kv_call_options *options,
+               struct kv_error *ret_error)
+{
+    return set_protection(&(struct kv_typed){client, options, ret_error}, prefix, false);
+}
+
+int kv_unprotect(struct kv_client *client,
+                 struct kv_bytes prefix,
+                 const struct kv_call_options *options,
+                 struct kv_error *ret_error)
+{
+    return set_protection(&(struct kv_typed){client, options, ret_error}, prefix, true);
+}
+
+int kv_protect_list(struct kv_client *client,
+                    const struct kv_call_options *options,
+                    struct kv_elements *ret_prefixes,
+                    struct kv_error *ret_error)
+{
+    const struct kv_typed typed = {client, options, ret_error};
+    Kv__ProtectList command = KV__PROTECT_LIST__INIT;
+
+    return kv_typed_elements(&typed, KV__REQUEST__COMMAND_PROTECT_LIST, &command, ret_prefixes);
 }

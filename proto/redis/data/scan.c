@@ -1,6 +1,7 @@
 /* The keys of a database: walks through them, how many there are, and all of them deleted. */
 #include "common/fiber.h"
 #include "proto/bytes.h"
+#include "proto/eviction.h"
 #include "proto/needs.h"
 #include "proto/redis/access.h"
 #include "proto/redis/data/elements.h"
@@ -561,6 +562,8 @@ void kv_redis_translate_flush(struct kv_redis_call *call)
     }
     *call->flush = (struct kv_redis_flush){0};
     call->is_lesson = true;
+    /* For a client of the Redis port, Request.by_redis says the same. */
+    command->keep_protected = call->version >= KV_PROTECT_VERSION || call->client->keeps_protected;
     command->ranges = spans;
     command->n_ranges = find_spans(call, kv_slice_of(NULL, 0), spans);
     if (is_all && command->n_ranges > 0) {

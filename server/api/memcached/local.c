@@ -2,6 +2,7 @@
 #include "server/api/memcached/conn.h"
 
 #include "common/math/min_max.h"
+#include "proto/eviction.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -19,6 +20,7 @@ void kv_memcached_conn_refresh(struct memcached_conn *client)
     host->work_elements = settings->work_elements;
     host->ttl_max_ms = kv_min_u64(settings->ttl_max_ms, KV_MEMCACHED_TTL_MAX_MS);
     host->unix_ms = settings->epoch_ms ? settings->epoch_ms + (uint64_t)status->cluster_time_ms : 0;
+    host->can_protect = status->machine_version >= KV_PROTECT_VERSION;
     host->is_stranger = kv_login_of(&client->conn)->is_stranger;
     host->has_users = client->conn.thread->login.directory->n_users > 0;
 }

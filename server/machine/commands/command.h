@@ -214,9 +214,13 @@ void kv_cache_note_range(struct kv_machine *machine, const Kv__Range *range);
 /* --- generic.c --- */
 /* Gathers the live records of a range into machine->records after the first *n, until there are
  * `limit` (0: all). KV_TOO_LARGE. */
+struct kv_gathering {
+    const Kv__KeyRange *range;
+    uint64_t limit;
+    bool skips_protected;
+};
 int kv_gather_range(struct kv_machine *machine,
-                    const Kv__KeyRange *range,
-                    uint64_t limit,
+                    const struct kv_gathering *gathering,
                     size_t *n,
                     struct kv_answer *answer) KV_MUST_CHECK;
 

@@ -139,7 +139,9 @@ static bool is_wanted(const struct kv_machine *machine,
     return (!command->if_endless || end_ms == INT64_MAX) &&
            (!command->if_ending || end_ms != INT64_MAX) &&
            (!command->if_later || wanted_ms > end_ms) &&
-           (!command->if_earlier || wanted_ms < end_ms);
+           (!command->if_earlier || wanted_ms < end_ms) &&
+           (!command->if_unprotected ||
+            !kv_protected_has(&machine->store.cache.protected, kv_slice_of_proto(command->key)));
 }
 
 /* What the command gives a key in place of what it has. */

@@ -1,6 +1,7 @@
 /* Commands on keys of any type: delete, exists, count, size. */
 #include "common/fiber.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/commands/past.h"
 #include "server/machine/commands/shards/slots.h"
 #include "server/machine/store/shards/filter.h"
 
@@ -69,12 +70,25 @@ static bool is_flush_in_move(const struct kv_shards *shards, const Kv__KeyRange 
            !(kv_range_slot(&shards->table->homes, range, &slot) && slot == KV_HOME_SLOT);
 }
 
+/* Moves the walk past the keys of a prefix. False: no key can follow them. */
+static bool skip_prefix(struct kv_slot_walk *walk, struct kv_slice prefix)
+{
+    struct kv_bounds bounds;
+
+    kv_bounds_of_prefix(prefix, &bounds);
+    if (bounds.has_end) {
+        kv_tree_seek(&walk->store->tree, bounds.end, &walk->cursor);
+    }
+    return bounds.has_end;
+}
+
 int kv_gather_range(struct kv_machine *machine,
-                    const Kv__KeyRange *range,
-                    uint64_t limit,
+                    const struct kv_gathering *gathering,
                     size_t *n,
                     struct kv_answer *answer)
 {
+    const Kv__KeyRange *range = gathering->range;
+    const uint64_t limit = gathering->limit;
     const bool costs_itself = kv_machine_version(machine) < 2;
     const size_t before = *n;
     struct kv_slot_walk walk;
@@ -86,14 +100,20 @@ int kv_gather_range(struct kv_machine *machine,
     kv_slot_walk_init(&walk, &machine->store, range);
     while (status == 0 && (limit == 0 || *n < limit)) {
         const struct kv_record *record = NULL;
+        struct kv_slice prefix;
 
         status = kv_slot_walk_next(&walk, &answer->refusal, &record);
         if (!record) {
             break;
         }
         status = kv_machine_work(machine, 1, answer);
-        kv_machine_reserve_records(machine, *n + 1);
-        machine->records[(*n)++] = record;
+        if (!gathering->skips_protected ||
+            !kv_protected_find(&machine->store.cache.protected, kv_record_key(record), &prefix)) {
+            kv_machine_reserve_records(machine, *n + 1);
+            machine->records[(*n)++] = record;
+        } else if (!skip_prefix(&walk, prefix)) {
+            break;
+        }
     }
     /* A smaller limit would not help, but the hidden keys go by themselves. */
     if (status != 0 && walk.hidden_work > machine->store.work_max / 2) {
@@ -111,6 +131,10 @@ static int gather_victims(struct kv_machine *machine,
                           size_t *ret_n,
                           struct kv_answer *answer)
 {
+    /* A client of Redis deletes a range only by a flush. */
+    struct kv_gathering gathering = {.limit = command->limit,
+                                     .skips_protected = command->keep_protected ||
+                                                        machine->store.writer == KV_WRITER_REDIS};
     size_t n = 0;
     int status = 0;
 
@@ -125,7 +149,8 @@ static int gather_victims(struct kv_machine *machine,
         }
     }
     for (size_t i = 0; i < command->n_ranges && status == 0; i++) {
-        status = kv_gather_range(machine, command->ranges[i], command->limit, &n, answer);
+        gathering.range = command->ranges[i];
+        status = kv_gather_range(machine, &gathering, &n, answer);
     }
     *ret_n = n;
     return status;
@@ -209,7 +234,8 @@ int kv_run_delete(struct kv_machine *machine, const Kv__Request *request, struct
 int kv_run_exists(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
 {
     const Kv__Exists *command = request->exists;
-    int status = kv_store_check_revision(&machine->store, command->at_revision, &answer->refusal);
+    int status =
+        kv_check_keys_at(machine, command->keys, command->n_keys, command->at_revision, answer);
 
     if (status == 0) {
         status = kv_machine_work(machine, command->n_keys, answer);
@@ -275,12 +301,13 @@ int kv_run_count(struct kv_machine *machine, const Kv__Request *request, struct 
     const Kv__Count *command = request->count;
     struct kv_bounds bounds;
     uint64_t count = 0;
-    int status = kv_store_check_revision(&machine->store, command->at_revision, &answer->refusal);
+    int status;
 
+    kv_bounds_of(command->range, &bounds);
+    status = kv_check_bounds_at(machine, &bounds, command->at_revision, answer);
     if (status != 0) {
         return status;
     }
-    kv_bounds_of(command->range, &bounds);
     if (kv_range_lists_slots(command->range) ||
         (command->permitted_only && kv_caller_readable(&machine->caller))) {
         status = kv_count_filtered(machine, command, answer, &count);

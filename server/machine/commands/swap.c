@@ -26,7 +26,9 @@ gather(struct kv_machine *machine, uint32_t database, size_t *n, struct kv_answe
     int status = 0;
 
     for (size_t i = 0; i < n_ranges && status == 0; i++) {
-        status = kv_gather_range(machine, &ranges[i], 0, n, answer);
+        const struct kv_gathering gathering = {.range = &ranges[i], .skips_protected = true};
+
+        status = kv_gather_range(machine, &gathering, n, answer);
     }
     return status;
 }
@@ -72,6 +74,9 @@ static int swap_key(struct kv_machine *machine,
                             database,
                             quoted);
     }
+    if (kv_protected_has(&machine->store.cache.protected, to)) {
+        return 0;
+    }
     other = kv_store_get(&machine->store, to);
     if (other) {
         kv_store_exchange(&machine->store, record, other);
@@ -87,6 +92,7 @@ int kv_run_database_swap(struct kv_machine *machine,
 {
     const Kv__DatabaseSwap *command = request->database_swap;
     const enum kv_writer writer = machine->store.writer;
+    const uint64_t n_events = machine->store.history.n_events;
     size_t n = 0;
     int status = 0;
 
@@ -107,7 +113,7 @@ int kv_run_database_swap(struct kv_machine *machine,
     }
     machine->store.writer = writer;
     if (status == 0) {
-        kv_answer_done(answer, n > 0);
+        kv_answer_done(answer, machine->store.history.n_events > n_events);
         KV_ANSWER(answer, DATABASE_SWAP, database_swap, done);
     }
     return status;

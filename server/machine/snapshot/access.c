@@ -1,4 +1,5 @@
-/* Users, roles and quotas as items of a snapshot, and back. Nothing that is read is trusted. */
+/* Users, roles, quotas and protected prefixes as items of a snapshot, and back. Nothing that is
+ * read is trusted. */
 #include "server/machine/snapshot/access.h"
 
 #include "server/machine/snapshot/load_internal.h"
@@ -60,6 +61,18 @@ static int append_quota(struct kv_buf *items, const struct kv_quota *quota)
                                  numbers,
                                  QUOTA_NUMBERS,
                                  kv_slice_of(quota->cursor, quota->cursor_size)});
+}
+
+int kv_protected_items(const struct kv_machine *machine, struct kv_buf *items)
+{
+    const struct kv_protected *set = &machine->store.cache.protected;
+    int status = 0;
+
+    for (size_t i = 0; i < set->n && status == 0; i++) {
+        status =
+            append(items, &(struct part){.kind = KV_ITEM_PROTECTED, .key = set->all[i].prefix});
+    }
+    return status;
 }
 
 int kv_access_items(const struct kv_machine *machine, struct kv_buf *items)
@@ -216,6 +229,21 @@ static bool load_quota(struct kv_quotas *quotas, const struct kv_item *item)
     }
     quota->requests_per_s = number_of(item, KV_QUOTA_AMOUNTS);
     return true;
+}
+
+/* The records follow, and are counted as they come. */
+int kv_loader_protected(struct kv_machine_loader *loader,
+                        const struct kv_item *item,
+                        struct kv_error *ret_error)
+{
+    struct kv_protected *set = &loader->machine->store.cache.protected;
+
+    if (item->value.size > 0 || !kv_protected_has_room(set, item->key) ||
+        kv_protected_place(set, item->key) != set->n) {
+        return kv_loader_refuse(loader, KV_CORRUPT, ret_error, "a protected prefix is malformed");
+    }
+    kv_protected_add(set, item->key);
+    return 0;
 }
 
 int kv_loader_access(struct kv_machine_loader *loader,

@@ -1,6 +1,7 @@
 #include "server/machine/store/cache.h"
 
 #include "common/assert.h"
+#include "common/fiber.h"
 #include "proto/keyspace.h"
 #include "server/machine/store/bounds.h"
 #include "server/machine/store/deadlines.h"
@@ -36,6 +37,7 @@ void kv_cache_init(struct kv_cache *cache, struct kv_slabs *slabs, struct kv_cop
 void kv_cache_deinit(struct kv_cache *cache)
 {
     kv_tree_deinit(&cache->uses);
+    kv_protected_deinit(&cache->protected);
     free(cache->reads);
 }
 
@@ -49,6 +51,55 @@ uint64_t kv_cache_count(const struct kv_store *store, struct kv_slice prefix, ui
     kv_bounds_of_prefix(prefix, &bounds);
     *ret_first = kv_tree_rank(tree, prefix);
     return (bounds.has_end ? kv_tree_rank(tree, bounds.end) : kv_tree_count(tree)) - *ret_first;
+}
+
+/* Counts the live keys of a prefix in or out, unless they are protected. */
+static void note_prefix(struct kv_store *store, struct kv_slice prefix, int by)
+{
+    const size_t mark = kv_copies_mark(&store->copies);
+    struct kv_tree_cursor cursor;
+    uint64_t first;
+
+    kv_tree_seek(&store->tree, prefix, &cursor);
+    for (uint64_t n = kv_cache_count(store, prefix, &first); n > 0; n--) {
+        kv_tree_skip_dead(&cursor, true);
+        kv_cache_note_live(&store->cache, kv_tree_cursor_get(&cursor), by);
+        kv_tree_next(&cursor);
+        kv_copies_rewind(&store->copies, mark);
+        store->work++;
+        kv_fiber_step();
+    }
+}
+
+void kv_cache_protect(struct kv_store *store, struct kv_slice prefix)
+{
+    note_prefix(store, prefix, -1);
+    kv_protected_add(&store->cache.protected, prefix);
+}
+
+void kv_cache_unprotect(struct kv_store *store, struct kv_slice prefix)
+{
+    kv_protected_remove(&store->cache.protected, prefix);
+    note_prefix(store, prefix, 1);
+}
+
+/* Returns the pool of the keys of a prefix. */
+static struct kv_cache_pool
+pool_of_prefix(const struct kv_store *store, struct kv_slice prefix, struct kv_cache_pool pool)
+{
+    const struct kv_protected *set = &store->cache.protected;
+    uint64_t first;
+
+    pool.count = kv_cache_count(store, prefix, &pool.first);
+    pool.n_cached = kv_protected_has(set, prefix) ? 0 : pool.count;
+    for (size_t i = kv_protected_place(set, prefix);
+         i < set->n && pool.n_cached > 0 && kv_slice_has_prefix(set->all[i].prefix, prefix);
+         i++) {
+        if (set->all[i].outer_size == set->all[i].prefix.size) {
+            pool.n_cached -= kv_cache_count(store, set->all[i].prefix, &first);
+        }
+    }
+    return pool;
 }
 
 static bool is_below_prefix(const struct kv_cache_scope *scope, const struct kv_record *record)
@@ -81,6 +132,9 @@ static const struct kv_record *cached_key(const struct kv_store *store,
     const struct kv_record *record =
         pool->kind == KV_POOL_DEADLINES ? kv_store_peek(store, kv_deadlines_key(drawn)) : drawn;
 
+    if (kv_protected_has(&store->cache.protected, kv_record_key(record))) {
+        return NULL;
+    }
     if (pool->kind == KV_POOL_PREFIX) {
         return record;
     }
@@ -149,8 +203,8 @@ static void add_databases(const struct kv_store *store,
     memcpy(prefix + KV_DATABASE_BYTES, scope->prefix.data, scope->prefix.size);
     for (size_t database = 1; database < sizeof pools->all / sizeof pool - 1; database++) {
         prefix[KV_DATABASE_BYTES - 1] = (uint8_t)database;
-        pool.count = pool.n_cached = kv_cache_count(
-            store, kv_slice_of(prefix, KV_DATABASE_BYTES + scope->prefix.size), &pool.first);
+        pool = pool_of_prefix(
+            store, kv_slice_of(prefix, KV_DATABASE_BYTES + scope->prefix.size), pool);
         for (uint64_t i = 0; i < KV_EVICT_SAMPLES_MIN && pool.count > 0; i++) {
             if (kv_cache_nth(store, scope, &pool, pool.count * i / KV_EVICT_SAMPLES_MIN)) {
                 add_pool(pools, pool);
@@ -168,10 +222,9 @@ void kv_cache_find_pools(const struct kv_store *store,
 
     ret_pools->n = ret_pools->n_cached = 0;
     if (scope->prefix.size > 0) {
-        struct kv_cache_pool pool = {.kind = KV_POOL_PREFIX};
+        const struct kv_cache_pool pool = {.kind = KV_POOL_PREFIX};
 
-        pool.count = pool.n_cached = kv_cache_count(store, scope->prefix, &pool.first);
-        add_pool(ret_pools, pool);
+        add_pool(ret_pools, pool_of_prefix(store, scope->prefix, pool));
     }
     if (scope->prefix.size > 0 && scope->has_databases && cache->n_by_redis > 0) {
         add_databases(store, scope, ret_pools);
@@ -232,13 +285,14 @@ void kv_cache_forget_changed(struct kv_store *store)
 
 uint64_t kv_cache_hash(const struct kv_cache *cache)
 {
-    return cache->uses_hash + cache->evictions * UINT64_C(0x9e3779b97f4a7c15);
+    return cache->uses_hash + cache->evictions * UINT64_C(0x9e3779b97f4a7c15) +
+           cache->protected.hash;
 }
 
 void kv_cache_check_invariants(const struct kv_store *store)
 {
     struct kv_tree_cursor cursor;
-    struct kv_cache counted = {0};
+    struct kv_cache counted = {.protected = store->cache.protected};
     uint64_t hash = 0;
 
     kv_tree_seek_first(&store->tree, &cursor);

@@ -7,6 +7,7 @@
 
 #include "proto/eviction.h"
 #include "proto/kv.pb-c.h"
+#include "server/machine/store/protect/prefixes.h"
 #include "server/machine/store/tree/tree.h"
 
 struct kv_store;
@@ -37,7 +38,9 @@ struct kv_cache {
     struct kv_tree uses;
     uint64_t uses_hash;
     uint64_t evictions;
-    uint64_t n_by_redis, n_volatile; /* live keys with by_redis; those of them with a TTL */
+    struct kv_protected protected; /* their keys are in no cache */
+    /* Live keys with by_redis that are not protected; those of them with a TTL. */
+    uint64_t n_by_redis, n_volatile;
 
     /* Not of the state. */
     struct kv_cache_scope read_scope; /* the running command notes its reads of these keys */
@@ -55,6 +58,7 @@ static inline bool kv_cache_exists(const struct kv_cache_scope *scope)
 {
     return scope->prefix.size > 0 || scope->policy != KV_EVICTION_NONE;
 }
+/* Also true of a protected key, so that its last use is known when the protection ends. */
 bool kv_cache_has(const struct kv_cache_scope *scope, const struct kv_record *record);
 void kv_cache_find_pools(const struct kv_store *store,
                          const struct kv_cache_scope *scope,
@@ -75,11 +79,15 @@ void kv_cache_nth_many(const struct kv_store *store,
 static inline void
 kv_cache_note_live(struct kv_cache *cache, const struct kv_record *record, int by)
 {
-    if (record->by_redis) {
+    if (record->by_redis && !kv_protected_has(&cache->protected, kv_record_key(record))) {
         cache->n_by_redis += (uint64_t)by;
         cache->n_volatile += record->has_expiry ? (uint64_t)by : 0;
     }
 }
+/* As kv_protected_add() and kv_protected_remove(). They walk the keys of the prefix, with steps of
+ * the fiber, and count that as work. */
+void kv_cache_protect(struct kv_store *store, struct kv_slice prefix);
+void kv_cache_unprotect(struct kv_store *store, struct kv_slice prefix);
 /* Counts the live keys with the prefix, and gives the rank of the first. */
 uint64_t kv_cache_count(const struct kv_store *store, struct kv_slice prefix, uint64_t *ret_first);
 /* Returns twice the revision of a live key's last use, plus 1 if that was a read. */
@@ -88,7 +96,7 @@ uint64_t kv_cache_last_use(const struct kv_cache *cache, const struct kv_record 
 void kv_cache_use(struct kv_cache *cache, struct kv_slice key, int64_t revision);
 /* Removes the uses of the keys that the next revision has changed, before it is counted. */
 void kv_cache_forget_changed(struct kv_store *store);
-/* Returns the part of the state hash; 0 while no key was used or evicted. */
+/* Returns the part of the state hash; 0 while no key was used, evicted or protected. */
 uint64_t kv_cache_hash(const struct kv_cache *cache);
 /* Asserts M19. */
 void kv_cache_check_invariants(const struct kv_store *store);

@@ -420,6 +420,9 @@ static void add_privileged(struct lines *lines, const Kv__Request *request)
                    KV_AUDIT_KEY_BYTES);
         add_arguments(text, &request->quota_set->quota->base);
         break;
+    case KV__REQUEST__COMMAND_PROTECT:
+        add_quoted(text, "prefix", kv_slice_of_proto(request->protect->prefix), KV_AUDIT_KEY_BYTES);
+        break;
     case KV__REQUEST__COMMAND_SHARD_SET:
         add_shard_change(lines, request->shard_set);
         break;

@@ -55,6 +55,13 @@ def test_rights_of_a_role(connect, admin, monkeypatch):
     pytest.raises(kvd.NotFound, list, admin.user_list("ada"))
 
 
+def test_protected_prefixes(admin):
+    admin.protect("app/")
+    assert admin.protect_list() == [b"app/"]
+    admin.unprotect("app/")
+    pytest.raises(kvd.NotFound, admin.unprotect, "app/")
+
+
 def test_quotas(admin, monkeypatch):
     monkeypatch.setattr(scan, "PAGE_ITEMS", 1)
     admin.quota_set("q/", keys=1)

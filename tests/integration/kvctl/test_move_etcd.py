@@ -25,6 +25,8 @@ def old(tmp_path):
 @pytest.fixture
 def empty(tmp_path):
     with Cluster(tmp_path, nodes=1) as cluster:
+        cluster.kvctl("protect", "k")
+        cluster.kvctl("protect", "followed")
         yield cluster
 
 
@@ -89,6 +91,16 @@ def test_a_cluster_with_keys_needs_the_flag(old, new, move):
         assert response.events or response.compact_revision
     assert_above(new, revision)
     assert move(*words, "--raise-revision") == ("1 keys: 0 created, 0 changed, 0 deleted\n", "")
+
+
+def test_an_import_suggests_protection(old, empty, move):
+    for key in b"/vault/core/a", b"/vault/core/audit", b"/vault/sys/b":
+        old.Put(key=key)
+    assert move(*old.words)[1].endswith("run kvctl protect /vault/\n")
+    empty.kvctl("protect", "/vault/")
+    assert move(*old.words)[1] == ""
+    old.Put(key=b"memcached/host")
+    assert "a full store evicts" in move(*old.words)[1]
 
 
 def test_only_root_raises_the_revision(old, empty, move, tmp_path):

@@ -92,6 +92,7 @@ def test_users_and_settings_are_common(tmp_path):
             role grant keys read --prefix key
             user add shop --role keys --new-password-file {other}
             quota set key --keys 500
+            protect app/
             cluster upgrade --hold
             config set cache-prefix cache/""")
         ok(shards, *root, "function", "load", LIBRARY)
@@ -111,12 +112,16 @@ def test_users_and_settings_are_common(tmp_path):
         assert ok(shards[3], *root, "config", "get", "upgrade-hold") == "0\n"
         assert column(shards, "differs", *root) == [[], [], []]
 
+        ok(shards, *root, "protect", "flags/")
+        assert ok(shards[3], *root, "--shard=3", "protected") == "app/\nflags/\n"
+
         ok(shards, *root, "--shard=3", "quota", "delete", "key")
+        ok(shards, *root, "--shard=3", "protect", "own/")
         shards[2].nodes[1].kill()
         assert "failed on shard 2, and" in fails(3, shards, *root, "user", "delete", "shop")
         assert "shard 2: " in fails(3, shards, *root, "shard", "list")
         shards.heal()
-        assert column(shards, "differs", *root) == [[], ["users"], ["quotas"]]
+        assert column(shards, "differs", *root) == [[], ["users"], ["quotas", "protection"]]
         ok(shards, *root, "shard", "sync")
         ok(shards, *root, "auth", "off")
         assert column(shards, "differs") == [[], [], []]

@@ -310,6 +310,22 @@ class UserCommands:
 
         return Pages(pb.Request(quota_list=pb.QuotaList()), lambda r: r.quotas, advance)
 
+    @command
+    def protect(self, prefix: Bytes) -> Op[None]:
+        """Keeps the keys of a prefix from flushes and eviction."""
+        return done(pb.Request(protect=pb.Protect(prefix=to_bytes(prefix))))
+
+    @command
+    def unprotect(self, prefix: Bytes) -> Op[None]:
+        """Ends the protection of exactly this prefix. Raises NotFound."""
+        return done(pb.Request(protect=pb.Protect(prefix=to_bytes(prefix), remove=True)))
+
+    @command
+    def protect_list(self) -> Op[list[bytes]]:
+        """Returns the protected prefixes."""
+        request = pb.Request(protect_list=pb.ProtectList())
+        return Op(request, lambda reply: list(reply.protect_list.elements))
+
 
 class AdminCommands(LeaseCommands[S], ClusterCommands, UserCommands):
     """The commands that no transaction may contain."""

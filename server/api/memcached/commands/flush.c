@@ -56,6 +56,7 @@ static void ask_to_delete(struct kv_memcached_step *step)
     all->command.ranges = all->ranges;
     all->command.n_ranges = 1;
     all->command.limit = step->call->flush->limit;
+    all->command.keep_protected = step->host->can_protect;
     kv__request__init(&all->request);
     all->request.command_case = KV__REQUEST__COMMAND_DELETE;
     all->request.delete_ = &all->command;
@@ -144,6 +145,7 @@ static void ask_to_expire(struct kv_memcached_step *step, struct kv_slice listed
         listed.data = key.data + key.size;
         operations[i] = kv_memcached_expire(step, key, &flush->life);
         operations[i]->expire->if_earlier = true;
+        operations[i]->expire->if_unprotected = step->host->can_protect;
     }
     operations[n] = list_after(step, key);
     request = kv_memcached_txn(step);

@@ -26,6 +26,7 @@ struct kv_memcached_host {
     uint64_t unix_ms; /* may be a little behind; 0: not known */
     bool is_stranger; /* it must log in first */
     bool has_users;   /* the cluster has some */
+    bool can_protect; /* its machine version knows protected prefixes */
     bool is_binary;   /* as of kv_memcached_is_binary() */
 };
 

@@ -174,6 +174,27 @@ static void test_who_am_i(void **state)
     kv_login_info_free(&info);
 }
 
+static void test_protection(void **state)
+{
+    Kv__ElementsResult result = KV__ELEMENTS_RESULT__INIT;
+    ProtobufCBinaryData prefix = PROTO("app/");
+    struct kv_elements list;
+    Kv__Reply reply;
+
+    (void)state;
+    assert_int_equal(kv_protect(NULL, text("app/"), NULL, &error), 0);
+    assert_proto(asked->protect->prefix, "app/");
+    assert_false(asked->protect->remove);
+    assert_int_equal(kv_unprotect(NULL, text("app/"), NULL, &error), 0);
+    assert_true(asked->protect->remove);
+    result.elements = &prefix;
+    result.n_elements = 1;
+    answer(&reply, KV__REPLY__RESULT_PROTECT_LIST, &result);
+    assert_int_equal(kv_protect_list(NULL, NULL, &list, &error), 0);
+    assert_true(list.n_elements == 1 && list.elements[0].size == 4);
+    kv_elements_free(&list);
+}
+
 static void test_quotas(void **state)
 {
     const struct kv_quota_list_options options = {.from = text("c"), .limit = 2};
@@ -278,6 +299,7 @@ int main(void)
         TEST(test_lists_of_users_and_roles),
         TEST(test_who_am_i),
         TEST(test_quotas),
+        TEST(test_protection),
         TEST(test_reports),
         TEST(test_permitted_only),
     };

@@ -222,6 +222,8 @@ static struct row row_of(unsigned command)
         LEVEL(SNAPSHOT_NOW, OPERATE, "");
         LEVEL(QUOTA_SET, OPERATE, "quota { prefix: 'v' }");
         LEVEL(QUOTA_LIST, OPERATE, "");
+        LEVEL(PROTECT, OPERATE, "prefix: 'v'");
+        LEVEL(PROTECT_LIST, OPERATE, "");
         LEVEL(USAGE_REPORT, OPERATE, "");
         LEVEL(DATABASE_SWAP, DATABASES, "first: 1 second: 2");
         LEVEL(BACKUP, ROOT, "");
