@@ -209,6 +209,19 @@ def test_a_damaged_definition(db, damage):
     assert table.items() == [KEY]
 
 
+def test_a_protected_table_stays_until_it_is_deleted(db, kvd):
+    table = indexed(db)
+    table.put(p="a", s=1, l="x")
+    keys, prefix = stored(table), f"dynamodb/{table.name}/".encode()
+    native(db, protect={"prefix": prefix})
+    with Resp(kvd) as redis:
+        assert redis.call("FLUSHALL") == b"+OK\r\n"
+    assert stored(table) == keys and len(table.items()) == 1
+    delete_table(table)
+    assert not stored(table)
+    native(db, protect={"prefix": prefix, "remove": True})
+
+
 def test_flushall_deletes_tables_and_other_keys_are_none(db, kvd):
     table = indexed(db)
     table.put(p="a", s=1)

@@ -8,6 +8,7 @@ from kvcluster import kv, wait_until
 from redis_cases import CASES
 from resp import ask, decode, encode, say
 from shards import HOMES, SLOTS, Shards, slot_of
+from shards_kvctl import ok
 
 pytestmark = pytest.mark.cluster(kind=Shards)
 
@@ -306,3 +307,13 @@ def test_a_cluster_without_slots_says_what_to_do(tmp_path):
             for line in "get a", "set home/a 1", "subscribe a":
                 assert re.match(b"-CLUSTERDOWN .*kvctl shard init", say(client, line))
             assert say(client, "cluster slots") == b"*0\r\n"
+
+
+def test_a_flush_leaves_the_protected_keys_of_each_shard(cluster, one, two):
+    ok(cluster, "protect", "app/")
+    try:
+        for client, tag in (one, "{b}"), (two, "{a}"):
+            assert pipe(client, f"mset a{tag} 1 app/{tag} 1 z{tag} 1; flushall") == [OK, OK]
+            assert decode(say(client, "keys *")) == [f"app/{tag}".encode()]
+    finally:
+        ok(cluster, "unprotect", "app/")
