@@ -49,6 +49,7 @@ int kvctl_dispatch(struct kvctl *kvctl)
     const struct kvctl_command *command = kvctl->args.command;
     int (*run)(struct kvctl * kvctl);
     const char *titles;
+    int code;
 
     if (kvctl->args.set[KVCTL_HELP]) {
         if (command) {
@@ -58,8 +59,15 @@ int kvctl_dispatch(struct kvctl *kvctl)
         }
         return KVCTL_OK;
     }
+    code = kvctl_resolve_time(kvctl, &kvctl->args);
+    if (code != KVCTL_OK) {
+        return code;
+    }
     run = command->run ? command->run : kvctl_run_request;
     titles = kvctl_columns_titles(&kvctl->args);
+    if (titles && kvctl->on_screen && command->screen_columns) {
+        titles = command->screen_columns;
+    }
     return titles ? run_in_table(kvctl, titles, run) : run(kvctl);
 }
 
@@ -97,14 +105,15 @@ static bool has_reader(FILE *out)
 int kvctl_main(int argc, const char *const *argv, FILE *out, FILE *err)
 {
     struct kvctl_login login = {.has_tls = false};
-    struct kvctl kvctl = {.login = &login, .out = out, .err = err};
+    struct kvctl kvctl = {
+        .login = &login, .out = out, .err = err, .on_screen = kvctl_screen_width(out) > 0};
     struct kv_error error;
     int code;
 
     if (argc > 1 && strcmp(argv[1], "__complete") == 0) {
         return kvctl_complete_line(argc - 2, argv + 2, out);
     }
-    if (argc == 1 && kvctl_screen_width(out) > 0) {
+    if (argc == 1 && kvctl.on_screen) {
         kvctl_help(out);
         return KVCTL_USAGE;
     }

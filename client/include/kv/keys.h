@@ -182,6 +182,29 @@ int kv_digest(struct kv_client *client,
               struct kv_range_digest *ret_digest,
               struct kv_error *ret_error) KV_MUST_CHECK;
 
+/* ---------------------------------------------------------------- from kvd 0.12.0 on */
+
+/* Returns when versions[i] was written, in ms since 1970 by the leader's clock; 0: unknown. */
+int64_t kv_history_unix_ms(const struct kv_history *history, size_t i);
+
+/* A time in the past. */
+struct kv_time {
+    int64_t unix_ms; /* 0: ago_ms before the cluster's present time */
+    uint64_t ago_ms;
+};
+struct kv_dated_revision {
+    int64_t revision;
+    int64_t unix_ms; /* when it was made; 0: unknown */
+};
+/* Finds the newest revision that is known to have been made by that time. With shards,
+ * options->shard names the one whose revision is wanted. KV_COMPACTED: the history with dates does
+ * not reach back so far. */
+int kv_revision_at(struct kv_client *client,
+                   const struct kv_time *time,
+                   const struct kv_call_options *options,
+                   struct kv_dated_revision *ret_found,
+                   struct kv_error *ret_error) KV_MUST_CHECK;
+
 #ifdef __cplusplus
 }
 #endif

@@ -51,6 +51,7 @@ struct kvctl_command {
     bool waits;   /* --timeout is how long it waits for its turn, not for an answer */
     bool stays;   /* until it is told to end: through the loss of nodes, too */
     const char *columns; /* titles for --output table, with tabs between them; NULL: no table */
+    const char *screen_columns; /* those on a terminal, if they differ */
     const char *summary;
     const char *details; /* may be "" */
     const char *example;
@@ -117,8 +118,9 @@ struct kvctl {
     struct kv_client *client;
     FILE *out;
     FILE *err;
-    bool in_shell; /* standard input has the shell's lines, not a value */
-    bool in_table; /* out aligns the cells of lines (columns.h) */
+    bool in_shell;  /* standard input has the shell's lines, not a value */
+    bool on_screen; /* the output goes to a terminal, also through a table */
+    bool in_table;  /* out aligns the cells of lines (columns.h) */
 };
 
 /* Returns a writer for the command's output. */
@@ -171,6 +173,14 @@ bool kvctl_parse_duration_ms(const char *text, int64_t *ret_ms);
 /* A score: a decimal number that a double can hold, inf, +inf or -inf. Not NaN, nothing after it.
  */
 bool kvctl_parse_score(const char *text, double *ret_score);
+
+/* --- past.c --- */
+/* Reads a revision, a time ago or a date. The last two give a negative revision. */
+bool kvctl_parse_past(const char *text, int64_t *ret_revision);
+/* Tells whether --at, or --to of rollback, has a time whose revision is not known yet. */
+bool kvctl_has_time(const struct kvctl_args *args);
+/* Asks the cluster for the revision of such a time, and sets it. An enum kvctl_exit. */
+int kvctl_resolve_time(struct kvctl *kvctl, struct kvctl_args *args);
 
 /* --- help.c --- */
 struct kvctl_arity {

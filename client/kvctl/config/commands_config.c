@@ -88,22 +88,24 @@ static const struct kvctl_command commands[] = {
      .example = "kvctl edit config/",
      .run = kvctl_run_edit},
     {.name = "rollback",
-     .arguments = "KEY | PREFIX/ | --prefix P | --all --to REVISION",
+     .arguments = "KEY | PREFIX/ | --prefix P | --all --to WHEN",
      .min_arguments = 0,
      .max_arguments = 1,
      .options = KVCTL_OPTIONS(
          KVCTL_PREFIX, KVCTL_ALL, KVCTL_BACK_TO, KVCTL_DRY_RUN, KVCTL_DIFF, KVCTL_ATOMIC),
      .writes = true,
      .session = true,
-     .summary = "return keys to their state at a revision, in one transaction if possible",
+     .summary = "return keys to their state at a revision or time, in one transaction if possible",
      .details =
          "Newer keys are deleted. Deleted keys come back with their type, but without a time to "
          "live.\nKeys that have or had a lease, such as locks, stay as they are. If another "
          "client\nchanges one of the keys first, nothing is applied and the exit "
          "code is 2. A rollback that is too large for one\ntransaction is applied in several, "
          "unless --atomic is given; after a failure, run the same command again. The\nerror "
-         "COMPACTED means that the cluster no longer has that revision.",
-     .example = "kvctl rollback config/ --to 41 --dry-run",
+         "COMPACTED means that the cluster no longer has that revision. WHEN is a revision, a time "
+         "ago such as\n10m, or a date such as 2026-12-24T17:15:00Z; without a zone it is UTC. "
+         "kvctl prints the revision of a time.",
+     .example = "kvctl rollback config/ --to 10m --dry-run",
      .run = kvctl_run_rollback},
     {.name = "render",
      .arguments = "TEMPLATE FILE",

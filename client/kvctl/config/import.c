@@ -526,8 +526,9 @@ select_scope(struct kvctl *kvctl, struct kv_arena *arena, struct kv_range_spec *
                            "--all for all keys");
     }
     if (!kvctl->args.set[KVCTL_BACK_TO] || kvctl->args.numbers[KVCTL_BACK_TO] < 1) {
-        return kvctl_usage(
-            kvctl, "rollback needs --to REVISION; kvctl history KEY lists the revisions of a key");
+        return kvctl_usage(kvctl,
+                           "rollback needs --to REVISION, or a time such as --to 10m; kvctl "
+                           "history KEY lists the revisions of a key");
     }
     *ret_scope = kvctl_prefix_spec(all ? "" : prefix ? kvctl_path(kvctl, arena, prefix) : key);
     if (key && key[0] && key[strlen(key) - 1] != '/') {

@@ -3,6 +3,7 @@
 #include "client/lib/blocking.h"
 #include "common/text/base64.h"
 #include "proto/unpack.h"
+#include "server/backups/folder.h"
 
 #include <inttypes.h>
 #include <kv/keys.h>
@@ -80,25 +81,43 @@ static int fill_randomkey(struct kvctl_call *call)
 
 /* ---------------------------------------------------------------- the past */
 
-static void show_version(struct kvctl_out *out, const Kv__KeyVersion *version)
+static void show_version_in_json(struct kvctl_out *out, const Kv__KeyVersion *version)
 {
     const struct kv_pair pair = kv_pair_of_proto(version->kv, 0);
 
-    if (!version->deleted || out->format == KVCTL_VALUE) {
-        kvctl_out_prose(out,
-                        "%" PRId64 "\t%" PRId64 "\t%s\t",
-                        pair.mod_revision,
-                        pair.version,
-                        kv_type_name(pair.type));
-        kvctl_out_pair(out, NULL, &pair, false);
+    kvctl_out_begin(out, NULL);
+    if (version->deleted) {
+        kvctl_out_bool(out, "deleted", true);
+        kvctl_out_i64(out, "mod_revision", pair.mod_revision);
+    } else {
+        kvctl_out_pair_members(out, &pair, false);
+    }
+    if (version->unix_ms > 0) {
+        kvctl_out_i64(out, "unix_ms", version->unix_ms);
+        kvctl_out_string(out, "time", kv_time_text(version->unix_ms).text);
+    }
+    kvctl_out_end(out);
+}
+
+static void show_version(struct kvctl_out *out, const Kv__KeyVersion *version, bool with_time)
+{
+    const struct kv_pair pair = kv_pair_of_proto(version->kv, 0);
+
+    if (out->format == KVCTL_JSON) {
+        show_version_in_json(out, version);
         return;
     }
-    kvctl_out_prose(out, "%" PRId64 "\t(deleted)\n", pair.mod_revision);
-    kvctl_out_begin(out, NULL);
-    kvctl_out_show(out, KVCTL_IN_JSON);
-    kvctl_out_bool(out, "deleted", true);
-    kvctl_out_i64(out, "mod_revision", pair.mod_revision);
-    kvctl_out_end(out);
+    kvctl_out_prose(out, "%" PRId64 "\t", pair.mod_revision);
+    if (with_time) {
+        kvctl_out_prose(
+            out, "%s\t", version->unix_ms > 0 ? kv_time_text(version->unix_ms).text : "-");
+    }
+    if (version->deleted && out->format == KVCTL_TEXT) {
+        kvctl_out_prose(out, "(deleted)\n");
+        return;
+    }
+    kvctl_out_prose(out, "%" PRId64 "\t%s\t", pair.version, kv_type_name(pair.type));
+    kvctl_out_pair(out, NULL, &pair, false);
 }
 
 static int print_history(struct kvctl_call *call, const Kv__Reply *reply)
@@ -108,7 +127,7 @@ static int print_history(struct kvctl_call *call, const Kv__Reply *reply)
 
     for (size_t i = 0; i < result->n_versions; i++) {
         if (result->versions[i]->kv) {
-            show_version(out, result->versions[i]);
+            show_version(out, result->versions[i], call->kvctl->on_screen);
         }
     }
     kvctl_out_end_list(out);
@@ -314,9 +333,12 @@ static const struct kvctl_command key_commands[] = {
      .arguments = "KEY",
      .options = KVCTL_OPTIONS(KVCTL_FROM_REVISION, KVCTL_TO_REVISION, KVCTL_LIMIT, KVCTL_DESC),
      .columns = "REVISION\tVERSION\tTYPE\tVALUE",
+     .screen_columns = "REVISION\tTIME\tVERSION\tTYPE\tVALUE",
      .summary = "print the versions of a key that are still kept",
-     .details = "Text: revision, version, type, value; (deleted) for a deletion. The content of a "
-                "collection is not\nprinted: read it with --at REVISION.",
+     .details =
+         "Text: revision, version, type, value; (deleted) for a deletion. A terminal and JSON "
+         "also\nget the time, in UTC. The content of a collection is not printed: read it with "
+         "--at REVISION.",
      .example = "kvctl history greeting --desc --limit 3",
      .request = KV__REQUEST__COMMAND_KEY_HISTORY,
      .fields = "key from_revision=--from-rev to_revision=--to-rev",

@@ -106,6 +106,10 @@ static int add_command(struct kvctl_txn_reader *reader,
     }
     args->format = reader->kvctl->args.format;
     operation->words = *line;
+    code = kvctl_resolve_time(reader->kvctl, args);
+    if (code != KVCTL_OK) {
+        return code;
+    }
     code = kvctl_fill(&operation->call);
     return code == KVCTL_OK
                ? code

@@ -102,6 +102,8 @@ void kvctl_out_pair(struct kvctl_out *out,
                     const char *name,
                     const struct kv_pair *pair,
                     bool keys_only);
+/* Writes the members of that object, for JSON alone. */
+void kvctl_out_pair_members(struct kvctl_out *out, const struct kv_pair *pair, bool keys_only);
 
 /* --- events.c --- */
 struct kv_event;

@@ -233,20 +233,8 @@ void kvctl_out_label(struct kvctl_out *out, const char *name, struct kv_bytes by
     }
 }
 
-void kvctl_out_pair(struct kvctl_out *out,
-                    const char *name,
-                    const struct kv_pair *pair,
-                    bool keys_only)
+void kvctl_out_pair_members(struct kvctl_out *out, const struct kv_pair *pair, bool keys_only)
 {
-    if (out->format != KVCTL_JSON) {
-        if (begin_cell(out)) {
-            (out->format == KVCTL_TEXT ? kvctl_print_text_value : kvctl_print_raw_value)(out->file,
-                                                                                         pair);
-        }
-        end_value(out, name);
-        return;
-    }
-    kvctl_out_begin(out, name);
     kvctl_out_key(out, "key", pair->key);
     if (keys_only) {
         /* Neither value nor size was asked for. */
@@ -271,5 +259,22 @@ void kvctl_out_pair(struct kvctl_out *out,
     if (pair->expires_at_ms != 0) {
         kvctl_out_i64(out, "expires_at_ms", pair->expires_at_ms);
     }
+}
+
+void kvctl_out_pair(struct kvctl_out *out,
+                    const char *name,
+                    const struct kv_pair *pair,
+                    bool keys_only)
+{
+    if (out->format != KVCTL_JSON) {
+        if (begin_cell(out)) {
+            (out->format == KVCTL_TEXT ? kvctl_print_text_value : kvctl_print_raw_value)(out->file,
+                                                                                         pair);
+        }
+        end_value(out, name);
+        return;
+    }
+    kvctl_out_begin(out, name);
+    kvctl_out_pair_members(out, pair, keys_only);
     kvctl_out_end(out);
 }

@@ -145,6 +145,35 @@ int kv_key_history(struct kv_client *client,
     return status;
 }
 
+int64_t kv_history_unix_ms(const struct kv_history *history, size_t i)
+{
+    const Kv__Reply *reply = history->memory;
+
+    return i < history->n_versions ? reply->key_history->versions[i]->unix_ms : 0;
+}
+
+int kv_revision_at(struct kv_client *client,
+                   const struct kv_time *time,
+                   const struct kv_call_options *options,
+                   struct kv_dated_revision *ret_found,
+                   struct kv_error *ret_error)
+{
+    struct kv_typed typed = {client, options, ret_error};
+    Kv__RevisionAt command = KV__REVISION_AT__INIT;
+    Kv__Reply *reply = NULL;
+    int status;
+
+    command.unix_ms = time->unix_ms;
+    command.ago_ms = time->ago_ms;
+    status = kv_typed_call(&typed, KV__REQUEST__COMMAND_REVISION_AT, &command, &reply);
+    if (status == 0) {
+        *ret_found =
+            (struct kv_dated_revision){reply->revision_at->revision, reply->revision_at->unix_ms};
+    }
+    kv_reply_free(reply);
+    return status;
+}
+
 void kv_history_free(struct kv_history *history)
 {
     if (history) {

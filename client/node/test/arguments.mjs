@@ -83,4 +83,6 @@ test('long results come in pages, those of a collection at one revision', async 
   const versions = await all(client.keyHistory('v'));
   assert.equal(versions.length, names.length);
   assert.deepEqual(await all(client.keyHistory('v', { descending: true })), versions.reverse());
+  const [{ unixMs, kv }] = versions;
+  assert.ok((await client.revisionAt(new Date(Number(unixMs) + 60_000))) >= kv.modRevision);
 });

@@ -189,6 +189,7 @@ def test_each_past_version_is_a_difference(browser, node):
     assert browser.texts("del") == [
         line for i in range(6, -1, -1) for line in (f'-   "a": {i},', f'-   "z": {i}')]
     assert browser.texts("ins")[:2] == ['+   "a": 7,', '+   "z": 7']
+    assert re.fullmatch(r"created, 20\d\d-\d\d-\d\dT[\d:.]+Z", browser.texts(".version .quiet")[-1])
     for old, new in ("abcabba", "cbabac"), ("", "a"), ("aa", "a"), ("ab" * 1100, "bc" * 1100 + "d"):
         lines = call(browser, "versions", "diff", list(old), list(new))
         sides = ["".join(line for mark, line in lines if mark != other) for other in "+-"]

@@ -5,12 +5,15 @@ import os
 import random
 import re
 import subprocess
+import time
+from datetime import datetime
 
 import pytest
 
 from configcase import ctl, run
 from fakeserver import FakeServer
-from kvcluster import HOST, KVCTL, ROOT, Cluster, kv, wait_until
+from kvcluster import HOST, KVCTL, PATIENCE_S, ROOT, Cluster, kv, wait_until
+from terminal import Terminal
 from typecase import Types
 
 
@@ -159,7 +162,7 @@ def test_wrong_words(types, tmp_path):
         (["rollback", "--to", "1"], 1, "rollback needs a KEY"),
         (["rollback", "k", "--prefix", "p", "--to", "1"], 1, "rollback needs a KEY"),
         (["rollback", "k", "--all", "--to", "1"], 1, "rollback needs a KEY"),
-        (["rollback", "k", "--to", "x"], 1, "--to must be a whole number, 0 or more, not \"x\""),
+        (["rollback", "k", "--to", "x"], 1, "--to must be a revision, a time ago such as 10m, or a date"),
         (["render", "t", "f", "--watch", "--once"], 1, "one of --watch and --once"),
         (["run", "--", "true"], 1, "run needs --prefix P"),
         (["run", "--prefix", "p", "--on-change", "signal:NONE", "--", "true"], 1, "--on-change must be"),
@@ -432,6 +435,54 @@ def test_rollback(types):
     # The history of a key tells where to go back to.
     versions = types.json("history", f"{prefix}k", "--limit", "3", "--desc")["versions"]
     assert [version.get("value") for version in versions] == ["two", "one", "two"]
+
+
+def put_and_wait(types, key, value):
+    """Puts a value, and returns its version when a later write has another time."""
+    types.ctl("put", key, value)
+    wait_until(lambda: run(types, "get", key, "--at", "300ms")[1].strip() == value, "the put is 300 ms old")
+    return types.json("history", key)["versions"][-1]
+
+
+def test_a_time_stands_for_a_revision(types):
+    key, began = types.key("k"), time.time()
+    one = put_and_wait(types, key, "one")
+    types.ctl("put", key, "two")
+    assert abs(one["unix_ms"] / 1000 - began) < PATIENCE_S
+    assert round(datetime.fromisoformat(one["time"]).timestamp() * 1000) == one["unix_ms"]
+    line = f"get {key} --at {one['time']}\n"
+    assert types.ctl(*line.split()).strip() == "one"
+    assert types.ctl("shell", stdin=f"{line}get {key}\n").split() == ["one", "two"]
+    assert "one" in types.ctl("txn", stdin=f"then\n{line}").split()
+    assert types.ctl("export", types.key(""), "--at", one["time"]) == f"{key}: one\n"
+    code, output, errors = run(types, "rollback", types.key(""), "--to", one["time"])
+    assert (code, types.ctl("get", key).strip()) == (0, "one") and output.startswith("0 created, 1 changed")
+    assert errors == f"kvctl rollback: {one['time']} is revision {one['mod_revision']}, written at {one['time']}\n"
+
+
+def test_a_rollback_to_a_time_before_the_history_changes_nothing(tmp_path):
+    with Cluster(tmp_path, nodes=1) as cluster:
+        types = Types(cluster, "early")
+        types.ctl("put", "k", "one")
+        assert "the cluster was empty at that time" in types.ctl("rollback", "k", "--to", "2d", code=1)
+        types.ctl("put", "k", "two")
+        types.ctl("compact", types.revision())
+        assert "COMPACTED" in types.ctl("rollback", "k", "--to", "2d", code=4)
+        assert types.ctl("get", "k").strip() == "two"
+        types.close()
+
+
+@pytest.mark.parametrize("output", ["text", "table"])
+def test_history_shows_times_on_a_terminal_and_not_in_a_pipe(types, tmp_path, output):
+    key = types.key("k")
+    one = put_and_wait(types, key, "one")
+    types.ctl("del", key)
+    assert "unix_ms" in types.json("history", key)["versions"][1]
+    assert not re.search("TIME|:", types.ctl("-o", output, "history", key))
+    with Terminal(types.cluster.endpoints(), tmp_path, "kvctl", "-o", output, "history", key) as terminal:
+        if output == "table":
+            terminal.shows("REVISION +TIME +VERSION")
+        terminal.shows(rf"{one['mod_revision']}\s+{one['time']}\s+1\s+string\s+one\n\d+\s+\S+Z\s+\(deleted\)")
 
 
 def locked(types, name, *words):

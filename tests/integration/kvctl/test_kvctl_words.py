@@ -514,6 +514,32 @@ def test_times(text):
     assert f"ttl_ms: {TIMES[text]}" in request
 
 
+PAST = {"10m": "revision_at { ago_ms: 600000 }", "2026-12-24": "revision_at { unix_ms: 1798070400000 }",
+        "2026-12-24 17:15": "revision_at { unix_ms: 1798132500000 }",
+        "2026-12-24T18:15:00.250+01:00": "revision_at { unix_ms: 1798132500250 }"}
+
+
+@pytest.mark.parametrize("text", PAST)
+def test_a_past_time_is_read_at_its_revision(text):
+    replies = {"type": reply(type=kv.TypeResult()), "revision_at": reply(revision_at=kv.RevisionAtResult(revision=7)),
+               "strlen": reply(strlen=kv.StrLenResult(length=3))}
+    with FakeServer(lambda request: replies[request.WhichOneof("command")]) as server:
+        assert run_kvctl(f"{HOST}:{server.port}", "strlen", "k", "--at", text).stdout == "3\n"
+    assert server.requests[-2].revision_at == text_format.Parse(PAST[text], kv.Request()).revision_at
+    assert server.requests[-1].strlen.at_revision == 7
+
+
+@pytest.mark.parametrize("text", ["0s", "10x", "2026-02-30", "1970-01-01", "2026-12-24T17", "9" * 200])
+def test_a_wrong_past_time(text):
+    request, _, errors = run(kv.Reply(), "get", "k", "--at", text, code=1)
+    assert request is None and "--at must be a revision, a time ago such as 10m, or a date" in errors
+
+
+def test_a_cluster_without_times_names_both_ways_on():
+    errors = run(kv.Reply(code=kv.UNSUPPORTED, message="unknown"), "rollback", "k", "--to", "10m", code=4)[2]
+    assert "kvctl history KEY" in errors and "kvctl cluster upgrade" in errors
+
+
 def test_the_result_of_a_script():
     assert json.loads(run(reply(script=TREE), "-o", "json", "eval", "lua")[1])["result"] == [1, [["a", 0.5]], [], None]
     assert run(reply(script=TREE), "-o", "table", "eval", "lua")[1].split() == ["RESULT", "1", "a", "0.5", "(nil)"]

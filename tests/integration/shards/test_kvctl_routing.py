@@ -30,6 +30,22 @@ def move_on(shards, key):
     shards.move([slot_of(key)], shards.owners()[slot_of(key)] % 3 + 1)
 
 
+def test_a_time_is_a_revision_of_the_shard_that_has_the_key(cluster, ctl):
+    keys = [next(key for n in range(100) if cluster.owners()[slot_of(key := f"{{t{n}}}/k")] == shard)
+            for shard in (1, 2, 3)] + ["home/t/k"]
+    for value, key in enumerate(keys):
+        ctl("pipe", stdin=f"put {key} old\n" * 50 * value + f"put {key} {value}\n")
+    wait_until(lambda: run_kvctl(cluster[2].endpoints(), "get", keys[-1], "--at", "300ms").stdout.strip() == "3",
+               "the puts are 300 ms old")
+    for value, key in enumerate(keys):
+        then = json.loads(ctl("history", key, "--json"))["versions"][-1]["time"]
+        ctl("put", key, "new")
+        ctl("rollback", key[:-1], "--to", then)
+        assert ctl("get", key).strip() == str(value)
+    refused = run_kvctl(cluster[2].endpoints(), "rollback", "home", "--to", "1s")
+    assert refused.returncode == 1 and "write home/" in refused.stderr
+
+
 def test_ranges_cover_all_shards(ctl):
     keys = fill(ctl, "r/", 2500)
     assert ctl("ls", "r/").split() == keys

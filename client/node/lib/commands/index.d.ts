@@ -179,6 +179,8 @@ export class DataCommands {
       limit?: number;
     },
   ): AsyncGenerator<pb.KeyVersion, void>;
+  /** Resolves to the newest revision of a date, or of so many ms ago. Fails with COMPACTED. */
+  revisionAt(when: Date | number, options?: CallOptions): Promise<bigint>;
 
   // Topics
 

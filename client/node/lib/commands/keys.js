@@ -176,6 +176,11 @@ const methods = {
     yield* scan(this, 'keyHistory', { key }, options, { items: (page) => page.versions, next });
   },
 
+  async revisionAt(when, options = {}) {
+    const time = when instanceof Date ? { unixMs: Math.max(when.getTime(), 1) } : { agoMs: when };
+    return (await run(this, 'revisionAt', time, options)).revision;
+  },
+
   async publish(topic, payload = '', options = {}) {
     return (await run(this, 'publish', { topic, payload }, options)).revision;
   },

@@ -343,6 +343,17 @@ class KeyCommands(Returns[S]):
         return Pages(pb.Request(key_history=history), versions, advance, limit)
 
     @command
+    def revision_at(self, when: datetime | Duration) -> Op[int]:
+        """Returns the newest revision of a date, or of so long ago. Raises Compacted."""
+        if not isinstance(when, datetime):
+            read = pb.RevisionAt(ago_ms=to_ms(when))
+        elif when.timestamp() >= 1:
+            read = pb.RevisionAt(unix_ms=to_until_ms(when))
+        else:
+            raise ValueError(f"the date {when} is before any cluster")
+        return Op(pb.Request(revision_at=read), lambda reply: reply.revision_at.revision)
+
+    @command
     def publish(self, topic: Bytes, payload: Bytes) -> Op[int]:
         """Appends a message to a topic, and returns its revision."""
         request = pb.Request(publish=pb.Publish(topic=to_bytes(topic), payload=to_bytes(payload)))

@@ -598,6 +598,7 @@ static void test_history(void **state)
     kv.mod_revision = 3;
     versions[0].kv = versions[1].kv = &kv;
     versions[1].deleted = true;
+    versions[1].unix_ms = 77;
     result.n_versions = 2;
     result.versions = list;
     answer(&reply, KV__REPLY__RESULT_KEY_HISTORY, &result);
@@ -608,9 +609,26 @@ static void test_history(void **state)
     assert_text(history.versions[0].pair.value, "v");
     assert_int_equal(history.versions[0].pair.mod_revision, 3);
     assert_true(history.versions[1].deleted);
+    assert_int_equal(kv_history_unix_ms(&history, 1), 77);
+    assert_int_equal(kv_history_unix_ms(&history, 2), 0);
     kv_history_free(&history);
     versions[1].kv = NULL;
     assert_int_equal(kv_key_history(NULL, text("k"), NULL, &history, &error), KV_INTERNAL);
+}
+
+static void test_revision_at(void **state)
+{
+    Kv__RevisionAtResult result = KV__REVISION_AT_RESULT__INIT;
+    struct kv_dated_revision found;
+    Kv__Reply reply;
+
+    (void)state;
+    result.revision = 7;
+    result.unix_ms = 8;
+    answer(&reply, KV__REPLY__RESULT_REVISION_AT, &result);
+    assert_int_equal(kv_revision_at(NULL, &(struct kv_time){5, 6}, NULL, &found, &error), 0);
+    assert_true(asked->revision_at->unix_ms == 5 && asked->revision_at->ago_ms == 6);
+    assert_true(found.revision == 7 && found.unix_ms == 8);
 }
 
 static void test_single_elements(void **state)
@@ -736,6 +754,7 @@ int main(void)
         TEST(test_keys),
         TEST(test_digest),
         TEST(test_history),
+        TEST(test_revision_at),
         TEST(test_single_elements),
         TEST(test_dump_and_restore),
         TEST(test_sizes_and_draws),

@@ -87,13 +87,14 @@ export function differenceOf(old, now) {
     ];
 }
 
-function versionOf({kv, deleted}, before, hasOlder) {
+function versionOf({kv, deleted, unix_ms: unixMs}, before, hasOlder) {
     const isFirst = kv.version === "1";
     const what = deleted ? "deleted" : isFirst ? "created" :
         `version ${countText(kv.version)}${before || hasOlder ? "" : ", the oldest that is kept"}`;
+    const when = Number(unixMs) > 0 ? `, ${new Date(Number(unixMs)).toISOString()}` : "";
 
     return element("div", "version",
-        element("p", "", `Revision ${countText(kv.mod_revision)} `, element("span", "quiet", what)),
+        element("p", "", `Revision ${countText(kv.mod_revision)} `, element("span", "quiet", what + when)),
         ...!before && hasOlder ? [note("The versions are too large to compare here.")] :
             differenceOf(before?.deleted ? undefined : before?.kv, deleted ? undefined : kv));
 }
