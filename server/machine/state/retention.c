@@ -11,7 +11,6 @@ enum {
     SHORT_SHARE = 8,             /* of the live data */
     LONG_BYTES_MIN = 4 * KV_MIB, /* at the data limit, against short events */
     SPARED_MS = 1100,            /* a second after the last event of a mark */
-    MOVE_BYTES_MIN = 4 * KV_MIB, /* a move needs some history, and a full shard needs the move */
 };
 
 void kv_retention_follow_setting(struct kv_machine *machine)
@@ -50,17 +49,6 @@ static uint64_t short_budget(const struct kv_machine *machine)
 {
     return kv_max_u64(machine->store.past.short_bytes_min,
                       kv_machine_live_bytes(machine) / SHORT_SHARE);
-}
-
-/* Returns what the data limit leaves for both classes. */
-static uint64_t room(const struct kv_machine *machine)
-{
-    const uint64_t limit = kv_settings_data_limit(&machine->settings);
-    const uint64_t held = kv_machine_held_bytes(machine);
-
-    return limit == 0 ? UINT64_MAX
-                      : kv_max_u64(limit > held ? limit - held : 0,
-                                   kv_moves_is_source(&machine->store) ? MOVE_BYTES_MIN : 0);
 }
 
 int64_t kv_retention_due_ms(const struct kv_machine *machine)
@@ -122,7 +110,7 @@ static enum cut choose_cut(struct kv_machine *machine, uint64_t room_bytes)
 static void cut(struct kv_machine *machine, uint64_t work_max)
 {
     struct kv_store *store = &machine->store;
-    const uint64_t room_bytes = room(machine);
+    const uint64_t room_bytes = kv_machine_history_room(machine);
     uint64_t work = 0;
 
     for (;; kv_fiber_step()) {
@@ -187,11 +175,13 @@ struct kv_machine_floor kv_machine_floor_of(const struct kv_machine *machine,
 struct kv_machine_floor kv_machine_floor_of_range(const struct kv_machine *machine,
                                                   const Kv__KeyRange *range)
 {
+    struct kv_key_span span = {0};
     struct kv_bounds bounds;
-    struct kv_key_span span;
 
-    kv_bounds_of(range, &bounds);
-    span = kv_span_of_bounds(&bounds);
+    if (range) {
+        kv_bounds_of(range, &bounds);
+        span = kv_span_of_bounds(&bounds);
+    }
     return kv_machine_floor_of(machine, &span);
 }
 

@@ -32,6 +32,7 @@ struct kv_machine_floor {
 };
 struct kv_machine_floor kv_machine_floor_of(const struct kv_machine *machine,
                                             const struct kv_key_span *span);
+/* A range that is NULL has all keys. */
 struct kv_machine_floor kv_machine_floor_of_range(const struct kv_machine *machine,
                                                   const Kv__KeyRange *range);
 /* Tells whether short history has more than half of its budget, so that readers need holds. */

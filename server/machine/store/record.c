@@ -172,5 +172,5 @@ uint64_t kv_record_name_hash(const struct kv_record *record)
 {
     return kv_xxh3_seeded(record->bytes,
                           kv_record_key_size(record),
-                          (uint64_t)record->mod_revision << 1 | record->is_short);
+                          (uint64_t)record->mod_revision ^ (uint64_t)record->is_short << 63);
 }

@@ -195,14 +195,16 @@ int kv_store_refuse_compacted(const struct kv_store *store,
                               int64_t floor,
                               struct kv_refusal *refusal)
 {
+    struct kv_error plain;
+
     refusal->hint.oldest_revision = floor;
-    return kv_error_set(&refusal->error,
-                        KV_COMPACTED,
-                        "revision %" PRId64 " is compacted, the oldest that can be read is %" PRId64
-                        "%s",
-                        revision,
-                        floor,
-                        kv_past_advice(store, floor));
+    (void)kv_error_set(&plain,
+                       KV_COMPACTED,
+                       "revision %" PRId64 " is compacted, the oldest that can be read is %" PRId64,
+                       revision,
+                       floor);
+    return kv_error_set(
+        &refusal->error, KV_COMPACTED, "%s%s", plain.message, kv_past_advice(store, floor));
 }
 
 int kv_store_check_revision(const struct kv_store *store,

@@ -169,6 +169,9 @@ Kv__Reply *machine_rig_read(struct machine_rig *rig, Kv__Request *request)
         return reply;
     }
     assert_int_equal(kv_machine_reader_open(rig->machine, request->identity, &reader), 0);
+    if (request->command_case == KV__REQUEST__COMMAND_KEY_HISTORY) {
+        kv_machine_reader_add_dates(rig->machine, reader);
+    }
     kv_machine_reader_read(reader, request, capture, &read);
     kv_machine_read(rig->machine, request, capture, &reply);
     /* It has no event log to find old versions by, and passes over more of them. */
