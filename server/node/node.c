@@ -264,7 +264,7 @@ int kv_node_open(const struct kv_node_options *options,
     node->repeat_ms = UINT64_MAX;
     node->shard_trial.is_by_command = true;
     node->started_ns = kv_node_now_ns(node);
-    kv_arena_init(&node->cache_report.arena, KV_DECODED_BYTES_MAX);
+    kv_arena_init(&node->report.arena, KV_DECODED_BYTES_MAX);
     kv_arena_init(&node->arena, KV_DECODED_BYTES_MAX);
     kv_watches_init(&node->watches);
     kv_buf_init(&node->large_entry, KV_ENTRY_BYTES_MAX);
@@ -351,7 +351,7 @@ void kv_node_close(struct kv_node *node)
     kv_buf_deinit(&node->reply_buf);
     kv_buf_deinit(&node->large_entry);
     kv_arena_deinit(&node->arena);
-    kv_arena_deinit(&node->cache_report.arena);
+    kv_arena_deinit(&node->report.arena);
     free(node);
 }
 
@@ -466,6 +466,7 @@ static void serve_from_state(struct kv_node *node)
     kv_node_shards_follow(node);
     kv_node_holds_turn(node);
     kv_node_serve_reads(node);
+    kv_hold_turn(node);
     kv_node_cache_turn(node);
     kv_node_long_reads_turn(node);
     kv_node_serve_streams(node);

@@ -1,29 +1,28 @@
-/* Reports of the reads of cache keys (docs/internals/eviction.md). A report is a write of the node
- * itself, and goes the way of a client's. No read waits for it. A report that fails is dropped:
+/* Reports: writes of the node itself, which go the way of a client's. No read waits for one, and a
+ * report that fails is dropped. Most tell the reads of cache keys (docs/internals/eviction.md):
  * keys that are read again come into the next one. */
 #include "common/reached.h"
 #include "proto/pack.h"
 #include "server/node/node_internal.h"
 
-/* Copies the machine's keys into the report's own request. False: no memory. */
-static bool fill_report(struct kv_node *node, struct kv_cache_report *report)
+bool kv_node_may_report(const struct kv_node *node)
 {
-    Kv__Request request = KV__REQUEST__INIT;
-    ProtobufCAllocator allocator;
-    Kv__CacheUse use;
-    uint8_t *bytes;
-    size_t size;
+    return node->report.op.state == KV_OP_NONE && !node->stopping;
+}
 
-    kv_machine_take_cache_reads(node->machine, &use);
-    request.command_case = KV__REQUEST__COMMAND_CACHE_USE;
-    request.cache_use = &use;
-    size = kv_proto_size(&request.base);
+void kv_node_report(struct kv_node *node, const Kv__Request *request)
+{
+    struct kv_node_report *report = &node->report;
+    const size_t size = kv_proto_size(&request->base);
+    ProtobufCAllocator allocator;
+    uint8_t *bytes;
+
     kv_arena_reset(&report->arena);
     bytes = kv_arena_alloc(&report->arena, size);
     if (!bytes) {
-        return false;
+        return;
     }
-    kv_proto_pack(&request.base, bytes);
+    kv_proto_pack(&request->base, bytes);
     kv_arena_protobuf_allocator(&report->arena, &allocator);
     report->op = (struct kv_op){
         .request = kv__request__unpack(&allocator, size, bytes),
@@ -31,17 +30,21 @@ static bool fill_report(struct kv_node *node, struct kv_cache_report *report)
         .cls = KV_COMMAND_WRITE,
         .deadline_ns = kv_node_now_ns(node) + KV_DEADLINE_DEFAULT_MS * 1000000ull,
     };
-    return report->op.request != NULL;
+    if (report->op.request) {
+        kv_node_submit(node, &report->op);
+        node->again = true;
+    }
 }
 
 /* Sets no timer: only writes evict, and each of them causes a turn on every node. */
 void kv_node_cache_turn(struct kv_node *node)
 {
-    struct kv_cache_report *report = &node->cache_report;
+    struct kv_node_report *report = &node->report;
+    Kv__Request request = KV__REQUEST__INIT;
+    Kv__CacheUse use;
     uint64_t now_ms;
 
-    if (!kv_machine_has_cache_reads(node->machine) || report->op.state != KV_OP_NONE ||
-        node->stopping) {
+    if (!kv_machine_has_cache_reads(node->machine) || !kv_node_may_report(node)) {
         return;
     }
     now_ms = kv_node_now_ns(node) / 1000000;
@@ -51,9 +54,9 @@ void kv_node_cache_turn(struct kv_node *node)
     }
     report->due_ms = now_ms + KV_CACHE_REPORT_MS;
     report->revision = kv_machine_revision(node->machine);
-    if (fill_report(node, report)) {
-        KV_REACHED("cache-reads-reported");
-        kv_node_submit(node, &report->op);
-        node->again = true;
-    }
+    kv_machine_take_cache_reads(node->machine, &use);
+    request.command_case = KV__REQUEST__COMMAND_CACHE_USE;
+    request.cache_use = &use;
+    KV_REACHED("cache-reads-reported");
+    kv_node_report(node, &request);
 }

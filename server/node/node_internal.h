@@ -207,12 +207,13 @@ struct kv_trial {
     bool is_by_command; /* each command has its own rows */
 };
 
-/* The node's report of the cache keys that it has read; one at a time is in progress. */
-struct kv_cache_report {
+/* The node's own write: the cache keys that it has read, or a hold. One at a time is in progress.
+ */
+struct kv_node_report {
     struct kv_op op;
     struct kv_arena arena; /* of the op's request and bytes */
-    uint64_t due_ms;       /* of the next one, on the node's clock */
-    int64_t revision;      /* when the last one was made */
+    uint64_t due_ms;       /* of the next one of cache keys, on the node's clock */
+    int64_t revision;      /* when the last one of them was made */
 };
 
 struct kv_node_memory {
@@ -358,7 +359,7 @@ struct kv_node {
     uint64_t slow_logged_ms; /* when a slow turn was last logged */
     uint64_t slow_logged_ns; /* how long that turn was; 0: none yet */
     unsigned slow_not_logged;
-    struct kv_cache_report cache_report;
+    struct kv_node_report report;
     struct kv_node_shards shards;
 };
 
@@ -546,6 +547,9 @@ void kv_node_memory_report(const struct kv_node *node, struct kv_memory_report *
 /* --- node_cache.c --- */
 /* Reports the reads of cache keys, if a report is due. Not while the machine is paused. */
 void kv_node_cache_turn(struct kv_node *node);
+bool kv_node_may_report(const struct kv_node *node);
+/* Copies the request, and submits it. kv_node_may_report() holds. */
+void kv_node_report(struct kv_node *node, const Kv__Request *request);
 /* --- node_bootstrap.c --- */
 /* Proposes an entry that makes the machine's version active. False: not now. */
 bool kv_node_propose_version(struct kv_node *node, uint32_t version);

@@ -197,7 +197,7 @@ void kv_node_finish_packed(struct kv_node *node, struct kv_op *op, struct kv_sli
     kv_node_release(node, op);
     if (op->remote) {
         kv_node_remote_reply(node, op, reply);
-    } else if (op != &node->cache_report.op) {
+    } else if (op != &node->report.op) {
         node->options.ops->reply_packed(node->options.arg, op, reply);
     }
 }
@@ -228,7 +228,7 @@ void kv_node_finish(struct kv_node *node, struct kv_op *op, Kv__Reply *reply)
     }
     if (!op->remote) {
         kv_node_release(node, op);
-        if (op != &node->cache_report.op) {
+        if (op != &node->report.op) {
             node->options.ops->reply(node->options.arg, op, reply);
         }
         return;
@@ -248,7 +248,22 @@ void kv_node_finish(struct kv_node *node, struct kv_op *op, Kv__Reply *reply)
     kv_budget_clear(&node->reply_buf);
 }
 
-static void fill_hint(struct kv_node *node, int status, Kv__Hint *hint)
+/* Returns the keys of a request whose COMPACTED the node itself makes, or NULL. */
+static const Kv__KeyRange *range_of(const Kv__Request *request)
+{
+    switch (request->command_case) {
+    case KV__REQUEST__COMMAND_WATCH:
+        return request->watch->range;
+    case KV__REQUEST__COMMAND_RANGE:
+        return request->range->range;
+    case KV__REQUEST__COMMAND_COUNT:
+        return request->count->range;
+    default:
+        return NULL;
+    }
+}
+
+static void fill_hint(struct kv_node *node, const struct kv_op *op, int status, Kv__Hint *hint)
 {
     uint64_t leader = node->replica_status.leader_id;
 
@@ -258,15 +273,18 @@ static void fill_hint(struct kv_node *node, int status, Kv__Hint *hint)
         hint->leader_address = (char *)(uintptr_t)kv_node_client_address(node, leader);
     }
     if (status == KV_COMPACTED) {
-        hint->oldest_revision = kv_machine_oldest_revision(node->machine);
-        hint->oldest_start_revision = kv_machine_oldest_start_revision(node->machine);
+        const struct kv_machine_floor floor =
+            kv_machine_floor_of_range(node->machine, range_of(op->request));
+
+        hint->oldest_revision = floor.oldest_revision;
+        hint->oldest_start_revision = floor.start_revision;
     }
 }
 
 static void
 fail_with(struct kv_node *node, struct kv_op *op, int status, Kv__Hint *hint, char *message)
 {
-    fill_hint(node, status, hint);
+    fill_hint(node, op, status, hint);
     if (kv_command_is_stream(op->cls)) {
         Kv__StreamItem item = KV__STREAM_ITEM__INIT;
 

@@ -15,10 +15,33 @@ static bool fits_queue(const struct kv_node *node, const struct kv_op *op, uint6
            node->ops_bytes <= bytes_max / 2 * halves;
 }
 
+/* Returns why no client may send the request, or NULL. */
+static const char *misuse_of(const struct kv_node *node, const struct kv_op *op)
+{
+    const bool is_of_node = op->remote || op == &node->report.op;
+
+    switch (op->request->command_case) {
+    case KV__REQUEST__COMMAND_SESSION_PARK:
+        /* unreached: test_answers sends one */
+        return "session_park is for the nodes alone: session_cancel ends a wait of your own";
+    case KV__REQUEST__COMMAND_CACHE_USE:
+        return is_of_node ? NULL : "cache_use is for the nodes alone: read the keys";
+    case KV__REQUEST__COMMAND_HISTORY_HOLD:
+        return is_of_node ? NULL : "history_hold is for the nodes alone: watch the keys";
+    case KV__REQUEST__COMMAND_RESTORED:
+        return "restored is for `kvd restore` alone";
+    default:
+        return kv_command_has_password(op->request)
+                   ? "a password goes into the log only as its hash"
+                   : NULL;
+    }
+}
+
 /* 0, or why the op is not taken at all. */
 static int admit(struct kv_node *node, struct kv_op *op)
 {
     const uint64_t bytes_max = kv_budget_bound(KV_NODE_REQUEST_BYTES_MAX, KV_BUDGET_BESIDE_SHARE);
+    const char *misuse = misuse_of(node, op);
 
     if (node->stopping || node->dead) {
         kv_node_fail_stopping(node, op);
@@ -55,30 +78,8 @@ static int admit(struct kv_node *node, struct kv_op *op)
         kv_node_fail_unfit(node, op);
         return KV_CORRUPT;
     }
-    if (op->request->command_case == KV__REQUEST__COMMAND_SESSION_PARK) {
-        /* unreached: test_answers sends one */
-        kv_node_fail(node,
-                     op,
-                     KV_INVALID,
-                     "session_park is for the nodes alone: session_cancel ends a wait of your own");
-        return KV_INVALID;
-    }
-    if (op->request->command_case == KV__REQUEST__COMMAND_CACHE_USE && !op->remote &&
-        op != &node->cache_report.op) {
-        kv_node_fail(node, op, KV_INVALID, "cache_use is for the nodes alone: read the keys");
-        return KV_INVALID;
-    }
-    if (op->request->command_case == KV__REQUEST__COMMAND_HISTORY_HOLD && !op->remote &&
-        op != &node->cache_report.op) {
-        kv_node_fail(node, op, KV_INVALID, "history_hold is for the nodes alone: watch the keys");
-        return KV_INVALID;
-    }
-    if (op->request->command_case == KV__REQUEST__COMMAND_RESTORED) {
-        kv_node_fail(node, op, KV_INVALID, "restored is for `kvd restore` alone");
-        return KV_INVALID;
-    }
-    if (kv_command_has_password(op->request)) {
-        kv_node_fail(node, op, KV_INVALID, "a password goes into the log only as its hash");
+    if (misuse) {
+        kv_node_fail(node, op, KV_INVALID, "%s", misuse);
         return KV_INVALID;
     }
     if (op->remote && !kv_node_is_member_change(op) &&

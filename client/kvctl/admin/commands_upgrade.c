@@ -125,6 +125,7 @@ static void print_differing_settings(struct kvctl *kvctl)
     const char *heading = "kvctl cluster upgrade: these settings differ from a new cluster's; "
                           "`kvctl config set NAME VALUE` changes one:\n";
     struct kv_config_list list;
+    uint64_t short_history;
     struct kv_error error;
 
     fflush(kvctl->out);
@@ -154,6 +155,13 @@ static void print_differing_settings(struct kvctl *kvctl)
         }
     }
     kv_config_list_free(&list);
+    if (kv_config_get(kvctl->client, "short-history", &options, &short_history, &error) == 0 &&
+        short_history == 0) {
+        fprintf(kvctl->err,
+                "%s  short-history    0; 1 saves the memory of a history of Redis, Memcached and "
+                "DynamoDB writes\n",
+                heading);
+    }
 }
 
 static int upgrade(struct kvctl *kvctl, const Kv__Request *request)

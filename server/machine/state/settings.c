@@ -303,7 +303,8 @@ static const struct kv_setting settings_table[] = {
      .help = "1: Redis, Memcached and DynamoDB writes keep little history, 2: until history-bytes "
              "is set",
      .gate = &short_gate,
-     .is_unlisted = true},
+     .is_unlisted = true,
+     .since_12.value = KV_SHORT_HISTORY_UNTIL_CHOSEN},
 };
 enum { N_SETTINGS = sizeof settings_table / sizeof settings_table[0] };
 

@@ -213,27 +213,30 @@ static void block(struct kv_node *node, struct kv_subscription *sub)
     if (sub->op->state == KV_OP_NO_ROOM) {
         kv_dlist_prepend(&sub->op->listener->waiting, &sub->in_waiting);
     }
-    if (sub->kind->needs_history && !may_begin_later(sub)) {
+    if (sub->kind->floor && !may_begin_later(sub)) {
         kv_heaps_put(&node->subscriptions.heaps, KV_HEAP_LOST, sub, (uint64_t)sub->next_revision);
     }
 }
 
-static bool is_lost(const struct kv_node *node, int64_t next_revision)
+static bool is_lost(const struct kv_node *node, const struct kv_subscription *sub)
 {
-    return next_revision < kv_machine_oldest_start_revision(node->machine);
+    return sub->kind->floor && sub->next_revision < sub->kind->floor(node, sub).start_revision;
 }
 
 static void fail_lost(struct kv_node *node, struct kv_subscription *sub)
 {
+    const struct kv_machine_floor floor = sub->kind->floor(node, sub);
+
     KV_REACHED("stream-compacted");
     node->subscriptions.lost++;
     kv_node_fail(node,
                  sub->op,
                  KV_COMPACTED,
                  "revision %" PRId64 " is compacted, the oldest that can be read is %" PRId64
-                 ": read what is there at that one, and watch from behind it",
+                 ": read what is there at that one, and watch from behind it%s",
                  sub->next_revision,
-                 kv_machine_oldest_revision(node->machine));
+                 floor.oldest_revision,
+                 floor.advice);
 }
 
 /* ---------------------------------------------------------------- begin and end */
@@ -495,7 +498,7 @@ static void step(struct kv_node *node, struct kv_subscription *sub)
     if (may_begin_later(sub)) {
         sub->next_revision = revision + 1;
     }
-    if (sub->kind->needs_history && is_lost(node, sub->next_revision) &&
+    if (is_lost(node, sub) &&
         !(sub->skips_idle && kv_machine_may_read_gap(node->machine, sub->next_revision))) {
         fail_lost(node, sub);
         return;
@@ -555,11 +558,20 @@ static void wake_future(struct kv_node *node)
 
 static void fail_all_lost(struct kv_node *node)
 {
+    const uint64_t start = (uint64_t)kv_machine_oldest_start_revision(node->machine);
+    struct kv_subscription_heaps *heaps = &node->subscriptions.heaps;
     const struct kv_heap_entry *first;
 
-    while ((first = kv_heaps_first(&node->subscriptions.heaps, KV_HEAP_LOST)) &&
-           is_lost(node, (int64_t)first->key)) {
-        fail_lost(node, first->sub);
+    while ((first = kv_heaps_first(heaps, KV_HEAP_LOST)) && first->key < start) {
+        struct kv_subscription *sub = first->sub;
+
+        if (is_lost(node, sub)) {
+            fail_lost(node, sub);
+        } else {
+            /* The archive has its events. It is looked at again after the next cut. */
+            kv_heaps_remove(heaps, KV_HEAP_LOST, sub);
+            kv_heaps_put(heaps, KV_HEAP_LOST, sub, start);
+        }
     }
 }
 

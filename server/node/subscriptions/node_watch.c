@@ -67,6 +67,15 @@ void kv_watches_deinit(struct kv_watches *watches)
 
 /* ---------------------------------------------------------------- one watch */
 
+static struct kv_machine_floor floor_of(const struct kv_node *node,
+                                        const struct kv_subscription *sub)
+{
+    const struct kv_key_span span =
+        kv_event_query_span(&((const struct kv_watch *)sub)->group->query);
+
+    return kv_machine_floor_of(node->machine, &span);
+}
+
 static int begin(struct kv_node *node, struct kv_subscription *sub, struct kv_error *ret_error)
 {
     struct kv_watch *watch = (struct kv_watch *)sub;
@@ -77,6 +86,7 @@ static int begin(struct kv_node *node, struct kv_subscription *sub, struct kv_er
         sub->next_revision = kv_machine_revision(node->machine) + 1;
     }
     watch->position.revision = sub->next_revision;
+    kv_hold_note_watch(node, watch, sub->next_revision - 1);
     return 0;
 }
 
@@ -133,7 +143,7 @@ static const struct kv_watch_piece *read_piece(struct kv_node *node, const struc
  * items that it has sent, or KV_COMPACTED. */
 static int skip_gap(struct kv_node *node, struct kv_watch *watch)
 {
-    const int64_t start = kv_machine_oldest_start_revision(node->machine);
+    const int64_t start = floor_of(node, &watch->sub).start_revision;
     struct kv_subscription *sub = &watch->sub;
     struct kv_buf *events = &node->watches.piece;
     struct kv_shared *item = NULL;
@@ -165,7 +175,7 @@ static int catch_up(struct kv_node *node, struct kv_subscription *sub)
     if (watch->position.revision != sub->next_revision) {
         watch->position = (struct kv_event_position){.revision = sub->next_revision};
     }
-    if (sub->next_revision < kv_machine_oldest_start_revision(node->machine)) {
+    if (sub->next_revision < floor_of(node, sub).start_revision) {
         const int sent = skip_gap(node, watch);
 
         if (sent != 0) {
@@ -237,7 +247,7 @@ static struct kv_need need(const struct kv_subscription *sub, Kv__KeyRange *rang
 static const struct kv_subscription_kind watch_kind = {
     .item_case = KV__STREAM_ITEM__ITEM_WATCH,
     .revision_field = 1,
-    .needs_history = true,
+    .floor = floor_of,
     .need = need,
     .begin = begin,
     .catch_up = catch_up,

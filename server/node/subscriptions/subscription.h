@@ -18,6 +18,7 @@
 
 #include "common/list.h"
 #include "common/memory/shared.h"
+#include "server/machine/state/retention.h"
 #include "server/node/node.h"
 
 struct kv_subscription;
@@ -25,7 +26,9 @@ struct kv_subscription;
 struct kv_subscription_kind {
     Kv__StreamItem__ItemCase item_case;
     uint8_t revision_field; /* of the item's message */
-    bool needs_history;     /* it ends with COMPACTED when its next revision is not kept any more */
+    /* Returns how far its history reaches: before that, it ends with COMPACTED. NULL: it needs no
+     * history. */
+    struct kv_machine_floor (*floor)(const struct kv_node *node, const struct kv_subscription *sub);
     /* Returns what its user needs; *range is memory for that. */
     struct kv_need (*need)(const struct kv_subscription *sub, Kv__KeyRange *range);
     /* It begins: sets next_revision. 0, or a negative status with an error. */

@@ -4,6 +4,7 @@
 #ifndef KV_NODE_WATCH_H
 #define KV_NODE_WATCH_H
 
+#include "server/machine/store/past/holds.h"
 #include "server/node/subscriptions/subscription.h"
 #include "server/node/subscriptions/watch_index.h"
 
@@ -27,7 +28,16 @@ struct kv_watch_piece {
 /* With or without each of these: previous values, values, elements. */
 enum { KV_WATCH_FORMS = 8 };
 
+/* What the node knows for its proposals of holds on short history (node_hold.c). */
+struct kv_hold_proposer {
+    struct kv_holds needs; /* of new watches and of reads, on the node's clock */
+    uint64_t looked_ms;    /* at the watches */
+    uint64_t proposed_ms;
+    int64_t proposed_at; /* the newest revision then */
+};
+
 struct kv_watches {
+    struct kv_hold_proposer holds;
     struct kv_watch_index index;
     size_t n;
     struct kv_watch_pending *touched; /* groups that something happened to in this turn */
@@ -52,5 +62,11 @@ void kv_watch_note(struct kv_node *node);
 void kv_watch_flush(struct kv_node *node);
 /* Another state takes the place of the present one: what was read of the past is read anew. */
 void kv_watch_forget_piece(struct kv_node *node);
+
+/* --- node_hold.c --- */
+/* Notes that a watch needs the events after the revision. */
+void kv_hold_note_watch(struct kv_node *node, const struct kv_watch *watch, int64_t revision);
+/* Proposes a hold, if one is due. */
+void kv_hold_turn(struct kv_node *node);
 
 #endif

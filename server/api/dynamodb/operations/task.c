@@ -6,6 +6,7 @@
 #include "common/fiber.h"
 #include "common/math/min_max.h"
 #include "server/api/dynamodb/operations/jobs.h"
+#include "server/machine/state/retention.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -301,7 +302,10 @@ void kv_dynamo_task_wake(struct kv_net_call *call)
     if (!kv_fiber_is_paused(task->fiber)) {
         kv_dynamo_task_end(call);
     } else if (task->wish == KV_DYNAMO_SUBMIT) {
-        kv_call_submit(call, 0, task->command);
+        Kv__Request request = *task->command;
+
+        request.is_short = call->context->machine_version >= KV_SHORT_HISTORY_VERSION;
+        kv_call_submit(call, 0, &request);
     } else {
         kv_call_sleep(call, task->sleep_ms);
     }
