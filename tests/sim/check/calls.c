@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/limits.h"
+#include "server/machine/state/internal.h"
 #include "tests/sim/check/checkers.h"
 
 #include <inttypes.h>
@@ -231,6 +232,16 @@ void history_step(struct history *history, struct kv_machine *machine, const Kv_
     if (history->on_step) {
         history->on_step(history->on_step_arg, machine, request);
     }
+}
+
+bool history_is_too_large(const struct kv_machine *machine)
+{
+    const struct kv_store *store = &machine->store;
+    const uint64_t bytes = kv_store_history_bytes(store) + kv_store_oldest_bytes(store);
+
+    return bytes > kv_machine_history_room(machine) || bytes > machine->settings.history_bytes ||
+           store->history.short_bytes + store->history.oldest_short_bytes >
+               store->past.short_bytes_min;
 }
 
 void history_check_cut(const struct history_cut *cut, struct checkers *checkers)

@@ -117,6 +117,8 @@ void history_check(struct history *history, struct checkers *checkers, struct tr
 void history_check_real_time(struct history *history, struct checkers *checkers);
 /* Calls on_step, if there is one. */
 void history_step(struct history *history, struct kv_machine *machine, const Kv__Request *request);
+/* Tells whether the machine's history is over a limit of its size. */
+bool history_is_too_large(const struct kv_machine *machine);
 /* A step of the log that has moved the oldest readable revision. */
 struct history_cut {
     uint64_t index;

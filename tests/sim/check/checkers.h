@@ -73,6 +73,7 @@ struct checkers {
     struct checked_leader *leaders; /* by term */
     uint64_t n_leaders;
     size_t history_marks; /* that machines keep at most, for shape_history(); 0: as many as ever */
+    size_t short_bytes;   /* for shape_past() */
     size_t move_records;  /* for shape_moves() */
     /* By term, modulo the size: a node of that term had a short disk. */
     bool is_short_in[CHECKERS_TERMS];

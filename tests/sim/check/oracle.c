@@ -74,7 +74,7 @@ static void end_entry(struct oracle *oracle)
     const int64_t now_ms = kv_machine_cluster_time_ms(machine);
     struct history_cut cut = {
         .index = oracle->index,
-        .was_too_large = kept->bytes + kept->oldest_bytes > kv_machine_history_room(machine),
+        .was_too_large = history_is_too_large(machine),
         .max_age_ms = machine->settings.history_age_ms,
     };
 
@@ -463,7 +463,13 @@ static void run_entry(struct oracle *oracle)
     finish_entry(oracle);
     end_entry(oracle);
     if (oracle->truth) {
+        const char *objection =
+            ranges_archive_objection(oracle->machine, oracle->truth, oracle->index);
+
         truth_note_oldest(oracle->truth, oracle->machine);
+        if (objection) {
+            checkers_fail(oracle->checkers, "entry %" PRIu64 ": %s", oracle->index, objection);
+        }
     }
     if (entry->has_state && kv_machine_state_hash(oracle->machine) != entry->state_hash) {
         checkers_fail(oracle->checkers,
@@ -749,6 +755,7 @@ void history_check(struct history *history, struct checkers *checkers, struct tr
     KV_ASSERT(oracle.moments);
     KV_ASSERT(kv_machine_open(&oracle.machine) == 0);
     shape_history(oracle.machine, checkers->history_marks);
+    shape_past(oracle.machine, checkers->short_bytes);
     shape_moves(oracle.machine, checkers->move_records);
     kv_machine_on_wake(oracle.machine, on_wake, &oracle);
     access_begin(history->access, oracle.machine);

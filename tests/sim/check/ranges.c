@@ -6,6 +6,7 @@
 #include "server/machine/store/bounds.h"
 #include "server/machine/store/shards/shards.h"
 #include "server/machine/types/string.h"
+#include "tests/sim/check/truth.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -42,7 +43,7 @@ list(const struct kv_machine *machine, const Kv__KeyRange *range, int64_t revisi
          (newest = kv_tree_cursor_get(&cursor)) &&
          (!bounds.has_end || kv_slice_compare(kv_record_key(newest), bounds.end) < 0);
          kv_tree_next(&cursor)) {
-        const struct kv_record *record = kv_record_at(newest, revision, cursor.copies);
+        const struct kv_record *record = kv_store_record_at(listing.store, newest, revision);
 
         if (record && is_of_slots(machine->store.shards, range, kv_record_key(record))) {
             const struct kv_record **records =
@@ -204,4 +205,45 @@ const char *ranges_objection(const struct kv_machine *machine,
     default:
         return NULL;
     }
+}
+
+/* `wanted` is NULL for a key that was absent. */
+static bool is_past_right(struct kv_store *store,
+                          struct kv_slice key,
+                          int64_t revision,
+                          const Kv__KeyValue *wanted)
+{
+    const struct kv_key_span span = kv_span_of_key(key);
+    const struct kv_record *record;
+
+    if (revision < kv_past_floor(store, &span) || revision >= store->history.oldest_revision) {
+        return true;
+    }
+    KV_REACHED("archive-read");
+    record = kv_store_record_at(store, kv_tree_find(&store->tree, key), revision);
+    if (!record || !wanted) {
+        return !record && !wanted;
+    }
+    return record->mod_revision == wanted->mod_revision &&
+           record->version == (uint64_t)wanted->version && record->type == (unsigned)wanted->type &&
+           (record->type != KV_MACHINE_TYPE_STRING || record->is_large ||
+            kv_slice_equal(kv_record_value(record), kv_slice_of_proto(wanted->value)));
+}
+
+const char *
+ranges_archive_objection(struct kv_machine *machine, const struct truth *truth, uint64_t salt)
+{
+    struct kv_store *store = &machine->store;
+
+    for (uint64_t i = 0; i < 4 && truth->n_events > 0 && kv_archive_is_used(&store->past.archive);
+         i++) {
+        const struct true_event *event = &truth->events[(4 * salt + i) * 7919 % truth->n_events];
+
+        kv_store_start_command(store, UINT64_MAX);
+        if (!is_past_right(store, event->key, event->revision, event->after) ||
+            !is_past_right(store, event->key, event->revision - 1, event->before)) {
+            return "the archive has another version than the key had then";
+        }
+    }
+    return NULL;
 }

@@ -11,4 +11,10 @@ const char *ranges_objection(const struct kv_machine *machine,
                              const Kv__Request *request,
                              const Kv__Reply *reply);
 
+struct truth;
+/* Reads some keys around their true events, where only the archive has these. Returns what is
+ * wrong, or NULL. `salt` chooses the events. */
+const char *
+ranges_archive_objection(struct kv_machine *machine, const struct truth *truth, uint64_t salt);
+
 #endif

@@ -664,7 +664,7 @@ void truth_note_compact(struct truth *truth, const struct kv_machine *machine)
 void truth_note_oldest(struct truth *truth, const struct kv_machine *machine)
 {
     truth->oldest = kv_machine_oldest_revision(machine);
-    if (kv_machine_version(machine) < 10) {
+    if (kv_machine_version(machine) < 10 || kv_archive_is_used(&machine->store.past.archive)) {
         truth->oldest_without_events = truth->oldest;
     }
 }

@@ -82,7 +82,7 @@ struct truth {
     int64_t revision;
     int64_t piece_revision;        /* the newest that a piece of a move has made */
     int64_t oldest;                /* that could be read at last */
-    int64_t oldest_without_events; /* the last one before version 10, or of Compact.with_events */
+    int64_t oldest_without_events; /* the last before version 10, of with_events or a short cut */
     struct kv_arena arena;
 };
 

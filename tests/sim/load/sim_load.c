@@ -494,8 +494,20 @@ static void think(struct sim_client *client)
                                 .peer = (uint8_t)client->id});
 }
 
+/* Strings under key/1/ are short, and so is a part of what is written to other types. */
+static bool is_short(struct draft *draft)
+{
+    const bool is_string = strncmp(draft->keys[0], "key/", 4) == 0;
+
+    return draft->sim->profile.short_bytes > 0 &&
+           kv_command_classify(&draft->request) == KV_COMMAND_WRITE &&
+           (is_string ? draft->keys[0][4] == '1'
+                      : sim_random(draft->sim, SIM_RANDOM_PAST, 4) < draft->sim->options.seed % 3);
+}
+
 static void submit(struct sim_client *client, struct draft *draft)
 {
+    draft->request.is_short = is_short(draft);
     sim_call_submit(client, &draft->request, draft->options, draft->is_stream, draft->is_judged);
 }
 

@@ -2,12 +2,13 @@
 
 #include "server/machine/state/internal.h"
 
-enum { TREE_SLOTS = 8, RECLAIM_PIECES = 8, QUOTA_KEYS = 3 };
+enum { TREE_SLOTS = 8, RECLAIM_PIECES = 8, QUOTA_KEYS = 3, FEW_ZONES = 6, ARCHIVE_WORK = 4 };
 
 void shape_machine(struct kv_machine *machine)
 {
     struct kv_tree *const trees[] = {&machine->store.tree,
                                      &machine->store.elements,
+                                     &machine->store.past.archive.index,
                                      &machine->store.scores,
                                      &machine->store.deadlines,
                                      &machine->store.moved_deadlines,
@@ -41,6 +42,15 @@ void shape_history(struct kv_machine *machine, size_t marks)
     if (marks > 0) {
         machine->store.history.marks_max = marks;
         machine->count_per_entry = QUOTA_KEYS;
+    }
+}
+
+void shape_past(struct kv_machine *machine, size_t short_bytes)
+{
+    if (short_bytes > 0) {
+        machine->store.past.short_bytes_min = short_bytes;
+        machine->store.past.work_per_entry = ARCHIVE_WORK;
+        machine->store.past.zones.max = short_bytes % 2 ? FEW_ZONES : KV_ZONES_MAX;
     }
 }
 

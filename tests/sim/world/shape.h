@@ -16,6 +16,9 @@ void shape_packing(struct kv_machine *machine, unsigned chunk_bits);
 /* So many marks say where its history can end; 0: as many as ever. With few marks a new quota
  * also counts few keys an entry. Both decide the state, so all machines of a run have the same. */
 void shape_history(struct kv_machine *machine, size_t marks);
+/* Short history gets a budget of so many bytes, and few zones if that is odd; 0: as much as ever.
+ * That decides the state, too. */
+void shape_past(struct kv_machine *machine, size_t short_bytes);
 /* A piece of a move looks at so many records, and the sweep deletes fewer keys an entry; 0: as many
  * as ever. That decides the state, too. */
 void shape_moves(struct kv_machine *machine, size_t records);

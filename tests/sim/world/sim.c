@@ -279,6 +279,7 @@ static struct sim *new_cluster(const struct sim_options *options, struct sim *fi
     sim_profile_choose(sim);
     checkers_init(&sim->checkers, sim->profile.n_nodes);
     sim->checkers.history_marks = options->seed % 4 == 1 ? HISTORY_MARKS_FEW : 0;
+    sim->checkers.short_bytes = sim->profile.short_bytes;
     sim->checkers.move_records = sim->profile.move_records;
     history_init(&sim->history);
     if (sim->profile.change_percent > 0) {

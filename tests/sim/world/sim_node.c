@@ -456,6 +456,7 @@ void sim_node_shape_machine(struct sim_node *node)
                       1 + (unsigned)((node->id + node->sim->options.seed) % 7));
     }
     shape_history(node->node->machine, node->sim->checkers.history_marks);
+    shape_past(node->node->machine, node->sim->checkers.short_bytes);
     shape_moves(node->node->machine, node->sim->checkers.move_records);
 }
 

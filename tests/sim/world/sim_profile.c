@@ -448,6 +448,9 @@ void sim_profile_choose(struct sim *sim)
     choose_files(sim);
     choose_rare(sim);
     profile->is_upgraded = sim_random(sim, SIM_RANDOM_VERSIONS, 4) == 0;
+    if (!profile->is_upgraded && sim_random(sim, SIM_RANDOM_PAST, 5) < 2) {
+        profile->short_bytes = 100 + (unsigned)sim_random(sim, SIM_RANDOM_PAST, 3000);
+    }
     if (sim->options.n_nodes) {
         profile->n_nodes = sim->options.n_nodes;
     }
