@@ -179,6 +179,23 @@ static const char *key_of(char tag, uint64_t kind)
 
 enum kind { STRING, COUNTER, LIMITER, HASH, SET, ZSET, LIST, STREAM, KINDS };
 
+/* Makes strings of all forms: a large one becomes shared when it is touched. */
+static Kv__Request *string_write(const char *key)
+{
+    static char large[5000];
+
+    memset(large, 'v', sizeof large - 1);
+    switch (rnd(5)) {
+    case 0:
+    case 1:
+        return call_set_range(&world.arena, key, rnd(9000), "edit");
+    case 2:
+        return call_touch(&world.arena, key);
+    default:
+        return call_put(&world.arena, key, rnd(3) ? large : "v");
+    }
+}
+
 static Kv__Request *typed_write(const char *key, enum kind kind)
 {
     struct kv_arena *arena = &world.arena;
@@ -186,7 +203,7 @@ static Kv__Request *typed_write(const char *key, enum kind kind)
 
     switch (kind) {
     case STRING:
-        return rnd(3) ? call_set_range(arena, key, rnd(9000), "edit") : call_put(arena, key, "v");
+        return string_write(key);
     case COUNTER:
         return call_counter_add(arena, key, 1);
     case LIMITER:
