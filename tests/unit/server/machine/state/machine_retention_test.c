@@ -219,6 +219,35 @@ static void an_entry_archives_a_bounded_part(void **state)
     assert_true(stats().short_history_bytes <= BUDGET);
 }
 
+static void a_deleted_long_key_parts_two_zones(void **state)
+{
+    const int64_t revision = put("cb/host", "old");
+
+    (void)state;
+    machine_rig_expect(&rig, call_delete(&arena, "cb/host", false), KV__CODE__OK);
+    churn("ca/item", true, 100, 200);
+    churn("cc/item", true, 100, 200);
+    assert_true(can_read("cb/host", revision));
+}
+
+static void a_renamed_collection_takes_its_past_along(void **state)
+{
+    Kv__Request *request;
+    int64_t revision;
+
+    (void)state;
+    machine_rig_expect(&rig, call_hash_set(&arena, "app/h", 0, 200, "a"), KV__CODE__OK);
+    revision = kv_machine_revision(rig.machine);
+    request = call_rename(&arena, "app/h", "moved", false);
+    request->is_short = true;
+    machine_rig_expect(&rig, request, KV__CODE__OK);
+    request = call_hash_delete(&arena, "moved", 0, 10);
+    request->is_short = true;
+    machine_rig_expect(&rig, request, KV__CODE__OK);
+    churn("cache", true, 100, 200);
+    machine_rig_expect(&rig, call_hash_get_all(&arena, "app/h", revision), KV__CODE__COMPACTED);
+}
+
 /* Returns 0 for COMPACTED. */
 static int64_t revision_at(int64_t cluster_time_ms)
 {
@@ -317,6 +346,8 @@ int main(void)
         TEST(a_hold_lasts_a_minute_and_yields_to_history_bytes),
         TEST(at_the_data_limit_the_larger_class_is_cut),
         TEST(an_entry_archives_a_bounded_part),
+        TEST(a_deleted_long_key_parts_two_zones),
+        TEST(a_renamed_collection_takes_its_past_along),
         TEST(dates_lead_to_revisions_also_in_the_archive),
         TEST(revisions_from_before_the_upgrade_have_no_dates),
         TEST(a_live_view_has_no_replaced_value),
