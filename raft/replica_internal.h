@@ -73,7 +73,8 @@ struct kv_space_check {
     struct kv_job job;
     struct kv_replica *replica;
     int64_t free_bytes;
-    uint64_t n_segments; /* that the log had at the last look */
+    uint64_t spare_bytes; /* of the snapshots when the look began */
+    uint64_t n_segments;  /* that the log had at the last look */
     bool under_way;
 };
 

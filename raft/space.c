@@ -47,13 +47,18 @@ static uint64_t ample_bytes(const struct kv_replica *r)
 /* A disk that cannot say is not full: a write will tell. */
 static enum kv_room room_of(const struct kv_replica *r, int64_t free_bytes)
 {
+    uint64_t spare_bytes;
+
     if (free_bytes < 0 || (uint64_t)free_bytes >= ample_bytes(r)) {
         return KV_ROOM_ENOUGH;
     }
-    if ((uint64_t)free_bytes >= kv_replica_reserve_bytes(r)) {
-        return KV_ROOM_TIGHT;
+    if ((uint64_t)free_bytes < log_reserve_bytes(r) / 2) {
+        return KV_ROOM_NONE;
     }
-    return (uint64_t)free_bytes >= log_reserve_bytes(r) / 2 ? KV_ROOM_SHORT : KV_ROOM_NONE;
+    /* An older snapshot goes now. Its removal may have ended during the look. */
+    spare_bytes = kv_max_u64(r->space_check.spare_bytes, kv_snapshots_spare_bytes(&r->snapshots));
+    return (uint64_t)free_bytes + spare_bytes >= kv_replica_reserve_bytes(r) ? KV_ROOM_TIGHT
+                                                                             : KV_ROOM_SHORT;
 }
 
 /* Leadership goes to a member that has room, if one is connected; each look at the disk tries once.
@@ -122,6 +127,7 @@ void kv_replica_check_space(struct kv_replica *r)
     }
     check->under_way = true;
     check->replica = r;
+    check->spare_bytes = kv_snapshots_spare_bytes(&r->snapshots);
     check->job.run = run;
     check->job.done = done;
     r->env.file_worker.ops->submit(r->env.file_worker.worker, &check->job);

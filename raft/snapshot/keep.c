@@ -191,8 +191,10 @@ static void removal_done(struct kv_job *job)
     }
 }
 
-static void submit_removal(struct kv_snapshots *s, uint64_t index, uint64_t term)
+static void
+submit_removal(struct kv_snapshots *s, uint64_t index, uint64_t term, uint64_t size_bytes)
 {
+    s->removal.size_bytes = size_bytes;
     s->removal.index = index;
     s->removal.term = term;
     s->removal.under_way = true;
@@ -216,6 +218,17 @@ bool kv_snapshots_is_removing(const struct kv_snapshots *s)
     return s->removal.under_way || s->n_unwanted > 0;
 }
 
+uint64_t kv_snapshots_spare_bytes(const struct kv_snapshots *s)
+{
+    const uint64_t now_ms = s->options.ops->now_ms(s->options.arg);
+    uint64_t bytes = s->removal.under_way ? s->removal.size_bytes : 0;
+
+    for (size_t i = 1; i < s->n_kept; i++) {
+        bytes += is_fetched(&s->kept[i], now_ms) ? 0 : s->kept[i].descriptor.size_bytes;
+    }
+    return bytes;
+}
+
 /* Two are kept, one when the disk is tight, and those that somebody fetches. */
 void kv_snapshots_prune(struct kv_snapshots *s)
 {
@@ -224,7 +237,7 @@ void kv_snapshots_prune(struct kv_snapshots *s)
 
     if (s->n_unwanted > 0 && !s->removal.under_way) {
         s->n_unwanted--;
-        submit_removal(s, s->unwanted[s->n_unwanted].index, s->unwanted[s->n_unwanted].term);
+        submit_removal(s, s->unwanted[s->n_unwanted].index, s->unwanted[s->n_unwanted].term, 0);
     }
     for (size_t i = s->n_kept; i > wanted && !s->removal.under_way; i--) {
         const struct kv_kept_snapshot *kept = &s->kept[i - 1];
@@ -232,7 +245,8 @@ void kv_snapshots_prune(struct kv_snapshots *s)
         if (is_fetched(kept, now_ms) && s->n_kept < KV_SNAPSHOTS_MAX) {
             continue;
         }
-        submit_removal(s, kept->descriptor.index, kept->descriptor.term);
+        submit_removal(
+            s, kept->descriptor.index, kept->descriptor.term, kept->descriptor.size_bytes);
         forget(s, i - 1);
     }
 }

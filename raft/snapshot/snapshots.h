@@ -95,6 +95,7 @@ struct kv_snapshot_removal {
     struct kv_snapshots *snapshots;
     bool under_way;
     bool gives_way;
+    uint64_t size_bytes; /* 0: not known */
     uint64_t index;
     uint64_t term;
 };
@@ -237,6 +238,8 @@ void kv_snapshots_drop(struct kv_snapshots *snapshots,
 void kv_snapshots_remove(struct kv_snapshots *snapshots, uint64_t index, uint64_t term);
 /* Files go, or wait for it: none takes their names before. */
 bool kv_snapshots_is_removing(const struct kv_snapshots *snapshots);
+/* Returns the size of the files that go if the disk is tight, or are going. */
+uint64_t kv_snapshots_spare_bytes(const struct kv_snapshots *snapshots);
 /* Removes what need not be kept, one file at a time. */
 void kv_snapshots_prune(struct kv_snapshots *snapshots);
 /* Nobody needs the entries of the log up to here: a restart from the older snapshot begins after

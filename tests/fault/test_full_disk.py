@@ -6,9 +6,8 @@ import signal
 import subprocess
 
 import pytest
-import redis
 
-from kvcluster import HOST, MIB, PATIENCE_S, WITH_REDIS, Cluster, kv, wait_until
+from kvcluster import MIB, PATIENCE_S, WITH_REDIS, Cluster, kv, wait_until
 from shards import Shards
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="mounting a small disk needs root")
@@ -140,9 +139,10 @@ def test_a_full_disk_refuses_growth_and_clears_by_itself(disks):
         node.disk.fill(SHORT)
         reply = wait_until(lambda: (r := client.put(b"key2", b"x")).code != kv.OK and r, "writes are refused")
         assert reply.code == kv.NO_SPACE and "disk of node 1" in reply.message and str(node.directory) in reply.message
-        with redis.Redis(HOST, node.ports["redis"]) as program, pytest.raises(redis.ResponseError) as refused:
-            program.set("key2", "x")
-        assert re.search(r"not allowed when used memory > 'maxmemory'\. .*the disk of node 1", str(refused.value))
+        with node.redis() as program:
+            assert program.call("SET", "key2", "x").startswith(
+                b"-OOM command not allowed when used memory > 'maxmemory'. "
+                b"A disk is full: the disk of node 1")
         assert client.call(status=kv.Status()).status.state == "no-space"
         assert client.get(b"key").get.kv.value == b"value"
         assert client.call(delete=kv.Delete(keys=[b"key"])).code == kv.OK
@@ -180,7 +180,8 @@ def test_history_is_cut_before_a_write_is_refused(disks, small):
     """The data is 100 KB. Its history alone would outgrow the disk."""
     with disks(max(small), 300) as cluster:
         if 1 not in small:
-            subprocess.run(["mount", "-o", "remount,size=2g", cluster.nodes[1].disk.path], check=True)
+            roomy = cluster.nodes[1].disk.path
+            subprocess.run(["mount", "-o", "remount,size=2g", roomy], check=True)
             assert cluster.kvctl("leader", "transfer", "1").returncode == 0
         client = cluster.nodes[1].client()
         for _ in range(3000):
@@ -198,9 +199,9 @@ def test_short_history_goes_before_that_of_configuration(disks, left):
         node = cluster.nodes[1]
         assert cluster.kvctl("config", "set", "short-history", "1").returncode == 0
         first, second = (node.put(b"app/mode", value).revision for value in (b"old", b"new"))
-        with redis.Redis(HOST, node.ports["redis"]) as program:
+        with node.redis() as program:
             for _ in range(60):
-                program.set("job", os.urandom(100_000))
+                assert program.call("SET", "job", os.urandom(100_000)) == b"+OK\r\n"
         node.disk.fill(left)
         wait_until(lambda: node.ask_status().oldest_revision > second + 1, "history is cut")
         assert said(node, "history_cut .* class=short") and not said(node, "class=long")

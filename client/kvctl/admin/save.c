@@ -101,8 +101,8 @@ static int take_piece(struct save *save, const Kv__BackupPiece *piece)
     if (save->kvctl->args.set[KVCTL_NO_HISTORY] && !piece->without_history) {
         return kv_error_set(&save->error,
                             KV_UNSUPPORTED,
-                            "node %.100s cannot leave history out: nothing was saved; upgrade it, "
-                            "or use a node of release 0.12.0 or later",
+                            "node %.100s cannot leave history out: nothing was saved; "
+                            "use a node of release 0.12.0 or later",
                             save->endpoint);
     }
     save->total = piece->total;

@@ -45,7 +45,8 @@ def write_and_remove_secrets(node):
     revision = client.put(b"config", secrets["config"]).revision
     assert client.put(b"config", b"present").code == kv.OK
     # A session keeps the answer of its last write.
-    assert client.call(list_push=kv.ListPush(key=b"jobs", elements=[secrets["answer"]])).code == kv.OK
+    push = kv.ListPush(key=b"jobs", elements=[secrets["answer"]])
+    assert client.call(list_push=push).code == kv.OK
     session = client.call(session_open=kv.SessionOpen()).session_open.session_id
     stamp = kv.SessionStamp(session_id=session, sequence=1)
     assert client.call(list_pop=kv.ListPop(keys=[b"jobs"]), session=stamp).code == kv.OK

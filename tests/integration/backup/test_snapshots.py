@@ -12,7 +12,7 @@ import threading
 
 import pytest
 
-from kvcluster import KVD, LONG, PATIENCE_S, Cluster, kv, wait_until
+from kvcluster import KVD, LONG, PATIENCE_S, WITH_REDIS, Cluster, kv, wait_until
 
 LOG_BYTES = 1 << 20
 OPTIONS = [f"--snapshot-log-size={LOG_BYTES >> 20}MiB"]
@@ -475,3 +475,22 @@ def test_leftovers_are_no_harm(copied):
     check(node, values)
     assert not any(path.exists() for path in left[:2])
     assert (snap / "notes.txt").exists()
+
+
+def test_slow_scripts_make_a_snapshot_due(tmp_path):
+    """Their log has some kilobytes. A restart would run them all again."""
+    script = "for i = 1, 300000 do end return redis.call('incr', KEYS[1])"
+
+    def core_seconds():
+        pid = node.process.pid
+        fields = pathlib.Path(f"/proc/{pid}/task/{pid}/stat").read_text().split()
+        return int(fields[13]) / os.sysconf("SC_CLK_TCK")
+
+    with Cluster(tmp_path, nodes=1, options=[WITH_REDIS]) as cluster:
+        node, calls = cluster.nodes[1], 0
+        with node.redis() as client:
+            limit = core_seconds() + 2
+            while core_seconds() < limit:
+                calls += 1
+                assert client.call("EVAL", script, 1, "calls") == b":%d\r\n" % calls
+        wait_until(lambda: node.ask_status().snapshot_index > 0, "a snapshot is taken")
