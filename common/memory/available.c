@@ -2,6 +2,7 @@
 #include "common/memory/available.h"
 
 #include "common/limits.h"
+#include "common/math/min_max.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -36,7 +37,10 @@ static uint64_t read_number(const char *folder, const char *name, unsigned index
 
 static uint64_t read_memory(const char *folder, bool is_version_2)
 {
-    return read_number(folder, is_version_2 ? "memory.max" : "memory.limit_in_bytes", 0);
+    /* Above memory.high the kernel stalls a process until it is of no use. */
+    return is_version_2 ? kv_min_u64(read_number(folder, "memory.max", 0),
+                                     read_number(folder, "memory.high", 0))
+                        : read_number(folder, "memory.limit_in_bytes", 0);
 }
 
 static uint64_t read_cores(const char *folder, bool is_version_2)

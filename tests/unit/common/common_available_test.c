@@ -82,6 +82,19 @@ static void the_least_limit_counts(void **state)
     assert_int_equal(kv_available_memory(root), 256 * KV_MIB);
 }
 
+static void memory_high_is_a_limit_too(void **state)
+{
+    (void)state;
+    write_file("proc/self/cgroup", "0::/system.slice/kvd.service\n");
+    write_file("sys/fs/cgroup/system.slice/kvd.service/memory.max", "1073741824\n");
+    write_file("sys/fs/cgroup/system.slice/kvd.service/memory.high", "max\n");
+    assert_int_equal(kv_available_memory(root), 1024 * KV_MIB);
+    write_file("sys/fs/cgroup/system.slice/kvd.service/memory.high", "536870912\n");
+    assert_int_equal(kv_available_memory(root), 512 * KV_MIB);
+    write_file("sys/fs/cgroup/system.slice/memory.high", "268435456\n");
+    assert_int_equal(kv_available_memory(root), 256 * KV_MIB);
+}
+
 /* A container of version 1 sees its own group as the root, whatever the file says. */
 static void groups_of_version_1_count(void **state)
 {
@@ -143,6 +156,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         AVAILABLE_TEST(without_groups_all_memory_is_available),
         AVAILABLE_TEST(the_least_limit_counts),
+        AVAILABLE_TEST(memory_high_is_a_limit_too),
         AVAILABLE_TEST(groups_of_version_1_count),
         AVAILABLE_TEST(without_files_nothing_is_known),
         AVAILABLE_TEST(cores_follow_the_affinity),
