@@ -1,18 +1,15 @@
 /* Reads tables. */
 #include "server/machine/store/pack/table.h"
 
+#include "common/assert.h"
 #include "common/math/min_max.h"
 
+#include <lz4.h>
 #include <string.h>
 
 static inline const uint8_t *bytes_at(const struct kv_table *table, size_t at)
 {
     return (const uint8_t *)table + at;
-}
-
-static inline const struct kv_table_texts *texts_of(const struct kv_table *table, size_t column)
-{
-    return (const struct kv_table_texts *)(table->stored + table->n_stored) + column;
 }
 
 static inline uint64_t
@@ -70,13 +67,33 @@ static inline void copy_pieces(uint8_t *to, const uint8_t *from, size_t size)
     }
 }
 
+__attribute__((noinline)) static size_t
+decompress(struct kv_slice block, struct kv_slice dictionary, uint8_t *out)
+{
+    /* LZ4 may write to all of its buffer, and is faster in a large one. */
+    uint8_t text[2 * KV_TABLE_ROW_BYTES_MAX];
+    const int size = LZ4_decompress_safe_usingDict((const char *)block.data,
+                                                   (char *)text,
+                                                   (int)block.size,
+                                                   sizeof text,
+                                                   (const char *)dictionary.data,
+                                                   (int)dictionary.size);
+
+    KV_ASSERT(size >= 0 && size <= KV_TABLE_ROW_BYTES_MAX);
+    copy_pieces(out, text, (size_t)size);
+    return (size_t)size;
+}
+
 size_t kv_table_text(const struct kv_table *table, size_t row, size_t column, uint8_t *out)
 {
-    const struct kv_table_texts texts = *texts_of(table, column);
+    const struct kv_table_texts texts = *kv_table_texts_of(table, column);
     const struct kv_slice kept = kept_at(table, &texts, row);
     const uint8_t *pattern = bytes_at(table, texts.pattern_at);
     const uint8_t *varying = pattern + texts.pattern_size;
 
+    if (table->form == KV_TABLE_COMPRESSED && column + 1 == table->n_texts) {
+        return decompress(kept, kv_slice_of(pattern, texts.pattern_size), out);
+    }
     copy_pieces(out, pattern, texts.pattern_size);
     for (size_t i = 0; i < texts.n_varying; i++) {
         out[varying[i]] = kept.data[i];
@@ -109,7 +126,7 @@ static inline size_t first_difference(const uint8_t *a, const uint8_t *b, size_t
 
 static void make_probe(const struct kv_table *table, struct kv_slice key, struct probe *ret_probe)
 {
-    const struct kv_table_texts texts = *texts_of(table, 0);
+    const struct kv_table_texts texts = *kv_table_texts_of(table, 0);
     const uint8_t *pattern = bytes_at(table, texts.pattern_at);
     const uint8_t *varying = pattern + texts.pattern_size;
     const size_t end = kv_min_size(texts.pattern_size, key.size);
@@ -156,7 +173,7 @@ static inline int compare(struct kv_slice kept, const struct probe *probe, uint6
 
 unsigned kv_table_search(const struct kv_table *table, struct kv_slice key, bool *ret_equal)
 {
-    const struct kv_table_texts texts = *texts_of(table, 0);
+    const struct kv_table_texts texts = *kv_table_texts_of(table, 0);
     struct probe probe;
     uint64_t prefix;
     unsigned row = 0;
@@ -176,7 +193,7 @@ unsigned kv_table_search(const struct kv_table *table, struct kv_slice key, bool
 
 bool kv_table_has_key(const struct kv_table *table, size_t row, struct kv_slice key)
 {
-    const struct kv_table_texts texts = *texts_of(table, 0);
+    const struct kv_table_texts texts = *kv_table_texts_of(table, 0);
     const struct kv_slice kept = kept_at(table, &texts, row);
     const uint8_t *pattern = bytes_at(table, texts.pattern_at);
     const uint8_t *varying = pattern + texts.pattern_size;
@@ -198,14 +215,14 @@ bool kv_table_has_key(const struct kv_table *table, size_t row, struct kv_slice 
 
 size_t kv_table_search_bytes(const struct kv_table *table)
 {
-    return table->n_texts > 1 ? texts_of(table, 1)->rows_at : table->size;
+    return table->n_texts > 1 ? kv_table_texts_of(table, 1)->rows_at : table->size;
 }
 
 void kv_table_prefetch(const struct kv_table *table, size_t row)
 {
     __builtin_prefetch(bytes_at(table, table->bits_at + row * table->row_bits / 8));
     for (size_t column = 0; column < table->n_texts; column++) {
-        const struct kv_slice kept = kept_at(table, texts_of(table, column), row);
+        const struct kv_slice kept = kept_at(table, kv_table_texts_of(table, column), row);
 
         for (size_t at = 0; at < kept.size; at += 64) {
             __builtin_prefetch(kept.data + at);

@@ -5,7 +5,8 @@
  * as the largest distance needs. A column of zeros takes no memory.
  *
  * A column of texts has a pattern for their first bytes. A row keeps the bytes at the positions
- * where the texts differ, and then its bytes after the pattern. */
+ * where the texts differ, and then its bytes after the pattern. In a compressed table the pattern
+ * of the last column is a dictionary, and a row keeps an LZ4 block. */
 #ifndef KV_MACHINE_TABLE_H
 #define KV_MACHINE_TABLE_H
 
@@ -38,9 +39,12 @@ struct kv_table_texts {
     uint8_t n_varying; /* their positions follow the pattern */
 };
 
+enum kv_table_form { KV_TABLE_PLAIN, KV_TABLE_INCOMPRESSIBLE, KV_TABLE_COMPRESSED };
+
 struct kv_table {
     uint32_t references; /* for its owners; at first 1 */
-    uint32_t size : 24;
+    uint32_t size : 22;
+    uint32_t form : 2;
     uint32_t n_texts : 8;
     uint16_t n_rows;
     uint16_t row_bits;
@@ -49,6 +53,12 @@ struct kv_table {
     uint8_t n_stored;                 /* of these: not all zeros */
     struct kv_table_numbers stored[]; /* then the columns of texts */
 };
+
+static inline const struct kv_table_texts *kv_table_texts_of(const struct kv_table *table,
+                                                             size_t column)
+{
+    return (const struct kv_table_texts *)(table->stored + table->n_stored) + column;
+}
 
 /* --- table.c --- */
 uint64_t kv_table_number(const struct kv_table *table, size_t row, size_t column);
@@ -82,7 +92,8 @@ static inline uint64_t kv_table_line(const struct kv_table_numbers *numbers, siz
 struct kv_table_draft {
     size_t n_rows, n_numbers, n_texts;
     uint64_t *numbers;
-    struct kv_slice *texts; /* borrowed */
+    struct kv_slice *texts;     /* borrowed */
+    struct kv_slice dictionary; /* of the blocks in the last column; empty: it has plain texts */
 };
 
 void kv_table_draft_init(struct kv_table_draft *draft,
@@ -106,5 +117,12 @@ struct kv_table *kv_table_build(struct kv_table_draft *draft, struct kv_slabs *s
 void kv_table_release(struct kv_table *table, struct kv_slabs *slabs);
 /* As kv_slabs_move(). The table has one owner, or is NULL. */
 struct kv_table *kv_table_move(struct kv_table *table, struct kv_slabs *slabs);
+
+/* --- table_compress.c --- */
+/* Tells whether the table has one owner, and long texts whose compression was not yet tried. */
+bool kv_table_may_compress(const struct kv_table *table);
+/* Takes such a table. Returns a smaller one with the same cells, or else the table itself. A row
+ * costs about 2 us. */
+struct kv_table *kv_table_compress(struct kv_table *table, struct kv_slabs *slabs);
 
 #endif

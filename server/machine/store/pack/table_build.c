@@ -34,7 +34,8 @@ void kv_table_draft_init(struct kv_table_draft *draft,
 
     KV_ASSERT(n_rows > 0 && n_rows <= KV_TABLE_ROWS_MAX);
     KV_ASSERT(n_numbers <= KV_TABLE_NUMBERS_MAX && n_texts <= KV_TABLE_TEXTS_MAX);
-    *draft = (struct kv_table_draft){n_rows, n_numbers, n_texts, numbers, (void *)(numbers + n)};
+    *draft =
+        (struct kv_table_draft){n_rows, n_numbers, n_texts, numbers, (void *)(numbers + n), {0}};
 }
 
 void kv_table_draft_deinit(struct kv_table_draft *draft)
@@ -137,6 +138,11 @@ plan_pattern(struct plan *plan, size_t column, const struct kv_slice *cells, siz
     }
 }
 
+static bool has_blocks(const struct kv_table_draft *draft, size_t column)
+{
+    return draft->dictionary.size > 0 && column + 1 == draft->n_texts;
+}
+
 static void plan_texts(struct plan *plan, struct kv_table_draft *draft, size_t column)
 {
     const size_t n = draft->n_rows;
@@ -157,8 +163,13 @@ static void plan_texts(struct plan *plan, struct kv_table_draft *draft, size_t c
         plan_numbers(plan, draft, draft->n_numbers + column);
     }
     *texts = (struct kv_table_texts){0};
-    plan_pattern(plan, column, cells, n, kv_min_size(shortest, UINT8_MAX));
-    texts->stride = (uint16_t)(shortest - texts->pattern_size + texts->n_varying);
+    if (has_blocks(draft, column)) {
+        texts->pattern_size = (uint8_t)draft->dictionary.size;
+        texts->stride = (uint16_t)shortest;
+    } else {
+        plan_pattern(plan, column, cells, n, kv_min_size(shortest, UINT8_MAX));
+        texts->stride = (uint16_t)(shortest - texts->pattern_size + texts->n_varying);
+    }
     plan->kept_bytes[column] = n * texts->stride + excess;
 }
 
@@ -223,9 +234,11 @@ static void write_texts(const struct plan *plan,
     const struct kv_slice *cells = draft->texts + column * draft->n_rows;
     const struct kv_table_texts texts = plan->texts[column];
     const uint8_t *varying = plan->varying[column];
+    const struct kv_slice pattern = has_blocks(draft, column) ? draft->dictionary : cells[0];
+    const size_t shared = has_blocks(draft, column) ? 0 : texts.pattern_size;
     uint8_t *p = table + texts.rows_at;
 
-    memcpy(table + texts.pattern_at, cells[0].data, texts.pattern_size);
+    memcpy(table + texts.pattern_at, pattern.data, texts.pattern_size);
     memcpy(table + texts.pattern_at + texts.pattern_size, varying, texts.n_varying);
     for (size_t row = 0; plan->kept_bytes[column] > 0 && row < draft->n_rows; row++) {
         const struct kv_slice text = cells[row];
@@ -233,9 +246,9 @@ static void write_texts(const struct plan *plan,
         for (size_t i = 0; i < texts.n_varying; i++) {
             *p++ = text.data[varying[i]];
         }
-        if (text.size > texts.pattern_size) {
-            memcpy(p, text.data + texts.pattern_size, text.size - texts.pattern_size);
-            p += text.size - texts.pattern_size;
+        if (text.size > shared) {
+            memcpy(p, text.data + shared, text.size - shared);
+            p += text.size - shared;
         }
     }
 }
@@ -258,14 +271,16 @@ struct kv_table *kv_table_build(struct kv_table_draft *draft, struct kv_slabs *s
     size = lay_out(&plan, draft);
     table = kv_slabs_alloc(slabs, size);
     bytes = (uint8_t *)table;
-    *table = (struct kv_table){.references = 1,
-                               .size = size & 0xffffff,
-                               .n_texts = (uint8_t)draft->n_texts,
-                               .n_rows = (uint16_t)draft->n_rows,
-                               .row_bits = (uint16_t)plan.row_bits,
-                               .bits_at = (uint16_t)plan.bits_at,
-                               .n_numbers = (uint8_t)draft->n_numbers,
-                               .n_stored = (uint8_t)plan.n_stored};
+    *table =
+        (struct kv_table){.references = 1,
+                          .size = size & 0x3fffff,
+                          .form = draft->dictionary.size > 0 ? KV_TABLE_COMPRESSED : KV_TABLE_PLAIN,
+                          .n_texts = (uint8_t)draft->n_texts,
+                          .n_rows = (uint16_t)draft->n_rows,
+                          .row_bits = (uint16_t)plan.row_bits,
+                          .bits_at = (uint16_t)plan.bits_at,
+                          .n_numbers = (uint8_t)draft->n_numbers,
+                          .n_stored = (uint8_t)plan.n_stored};
     memcpy(table->stored, plan.numbers, plan.n_stored * sizeof plan.numbers[0]);
     memcpy(table->stored + plan.n_stored, plan.texts, draft->n_texts * sizeof plan.texts[0]);
     write_bits(&plan, draft, bytes + plan.bits_at);

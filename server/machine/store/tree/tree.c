@@ -411,6 +411,7 @@ void kv_tree_append_leaf(struct kv_tree *tree, struct kv_record *const *records,
     kv_tree_find_skip(leaf);
     move_to_end(tree);
     add_live(tree, n);
+    tree->n_changes += n; /* an idle process compresses the pack */
     if (separator) {
         hang_sibling(tree, &tree->path, tree->path.depth - 1, leaf, separator);
     } else {

@@ -153,8 +153,8 @@ typedef struct kv_record *(*kv_tree_move_fn)(void *arg, struct kv_record *record
  * the least one of the next leaf, or empties it after the last. Returns the work. */
 size_t kv_tree_move_leaf(struct kv_tree *tree, struct kv_buf *key, kv_tree_move_fn fn, void *arg);
 /* Packs the small records of the key's leaf that have no older version and a mod_revision before
- * this one. Unless it is thorough, it leaves a pack with few changes. Then as kv_tree_move_leaf().
- */
+ * this one. Only if it is thorough, it renews a pack with few changes, and compresses the pack.
+ * Then as kv_tree_move_leaf(). */
 size_t kv_tree_pack_leaf(struct kv_tree *tree,
                          struct kv_buf *key,
                          int64_t before_revision,

@@ -8,6 +8,7 @@ enum {
     PACK_ROWS_MIN = 4,   /* fewer records take less memory loose */
     PACK_LINES_MAX = 16, /* a search reads few of more */
     CHANGES_MIN = 8,     /* rows that come or go: a new pack costs as much for one as for many */
+    COMPRESS_WORK = 8 * KV_RECORD_PACK_WORK, /* of a row */
 };
 
 /* Returns where the tree points to the key's leaf, and sets the key to the least one of the next
@@ -73,6 +74,11 @@ static uint64_t choose(struct kv_tree_node *leaf, int64_t before_revision)
     return chosen;
 }
 
+static uint8_t search_lines(const struct kv_table *pack)
+{
+    return (uint8_t)kv_min_size(kv_table_search_bytes(pack) / 64 + 2, PACK_LINES_MAX);
+}
+
 /* Gives the leaf a new pack, of the records at these positions. They include all packed ones. */
 static void repack(struct kv_tree *tree, struct kv_tree_node *leaf, uint64_t positions)
 {
@@ -100,8 +106,7 @@ static void repack(struct kv_tree *tree, struct kv_tree_node *leaf, uint64_t pos
     leaf->n_packed = (uint8_t)n_rows;
     leaf->packed = positions;
     leaf->rows = kv_bits_below(UINT64_MAX, n_rows);
-    leaf->pack_lines =
-        (uint8_t)kv_min_size(kv_table_search_bytes(leaf->pack) / 64 + 2, PACK_LINES_MAX);
+    leaf->pack_lines = search_lines(leaf->pack);
 }
 
 size_t kv_tree_pack_at(struct kv_tree *tree,
@@ -137,7 +142,16 @@ size_t kv_tree_pack_leaf(struct kv_tree *tree,
                          int64_t before_revision,
                          bool is_thorough)
 {
-    return kv_tree_pack_at(tree, next_leaf(tree, key, false), before_revision, is_thorough);
+    struct kv_tree_node **link = next_leaf(tree, key, false);
+    const size_t work = kv_tree_pack_at(tree, link, before_revision, is_thorough);
+    struct kv_tree_node *leaf = *link;
+
+    if (!is_thorough || !leaf->pack || !kv_table_may_compress(leaf->pack)) {
+        return work;
+    }
+    leaf->pack = kv_table_compress(leaf->pack, tree->slabs);
+    leaf->pack_lines = search_lines(leaf->pack);
+    return work + (size_t)leaf->pack->n_rows * COMPRESS_WORK;
 }
 
 /* ---------------------------------------------------------------- defragmentation */

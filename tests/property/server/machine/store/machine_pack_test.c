@@ -18,6 +18,7 @@ enum { PACKS = 400, TEXT_BYTES = 400, NUMBERS = 20 };
 static struct kv_slabs slabs;
 static struct kv_copies copies;
 static struct kv_record *records[KV_TABLE_ROWS_MAX];
+static unsigned n_compressed;
 
 /* What the records of one pack have in common. */
 static struct {
@@ -25,6 +26,7 @@ static struct {
     uint8_t model[TEXT_BYTES];
     bool varies[TEXT_BYTES];
     size_t key_size, value_size, spread, n_strings;
+    size_t shifts; /* a value has the model's bytes from one of so many offsets on */
     struct {
         uint64_t base, step, noise;
     } numbers[NUMBERS];
@@ -48,6 +50,7 @@ static void choose_kind(void)
     kind.spread = 1 + rnd(2) * rnd(12);
     kind.key_size = rnd(rnd(4) == 0 ? 320 : 30);
     kind.value_size = rnd(321 - kind.key_size);
+    kind.shifts = 1 + rnd(2) * rnd(40);
     kind.n_strings = rnd(rnd(4) == 0 ? 40 : 6);
     for (size_t i = 0; i < TEXT_BYTES; i++) {
         kind.model[i] = any_byte();
@@ -81,7 +84,11 @@ static size_t fill_value(uint8_t *out, uint64_t form, size_t row)
     size_t size = 0;
 
     if (form == ANY) {
-        return fill_text(out, kind.value_size);
+        const size_t shift = rnd(kind.shifts) % (kind.value_size + 1);
+
+        size = fill_text(out, kind.value_size) - shift;
+        memmove(out, out + shift, size);
+        return size;
     }
     if (form == WORDS) {
         for (; size / 8 < kind.value_size % NUMBERS; size += 8) {
@@ -105,6 +112,7 @@ static struct kv_record *new_record(size_t row)
                                  (int64_t)(rnd(2) * number_of(1, row)),
                                  (int64_t)(rnd(2) * number_of(2, row)),
                                  rnd(2) * number_of(3, row),
+                                 rnd(2) == 0,
                                  rnd(2) == 0};
     uint8_t key[TEXT_BYTES], value[4 * TEXT_BYTES];
     const size_t key_size = fill_text(key, kind.key_size), size = fill_value(value, form, row);
@@ -157,6 +165,12 @@ static size_t check_pack(size_t n, bool is_sorted)
     struct kv_table *pack = kv_pack_new(records, n, &slabs);
     const size_t size = pack->size;
 
+    if (rnd(2) == 0 && kv_table_may_compress(pack)) {
+        pack = kv_table_compress(pack, &slabs);
+        assert_false(kv_table_may_compress(pack));
+        assert_true(pack->size <= size);
+        n_compressed += pack->size < size;
+    }
     for (int i = 0; is_sorted && i < 200; i++) {
         check_search(pack);
     }
@@ -177,6 +191,7 @@ static size_t check_pack(size_t n, bool is_sorted)
 static void run(uint64_t seed)
 {
     rnd_seed(seed);
+    n_compressed = 0;
     for (int i = 0; i < PACKS; i++) {
         size_t n = 0;
 
@@ -196,6 +211,7 @@ static void run(uint64_t seed)
             (void)check_pack(n, i % 2 == 0);
         }
     }
+    assert_true(n_compressed > 0);
 }
 
 static void a_pack_gives_back_its_records(void **state)
