@@ -1,8 +1,13 @@
 #include "common/budget.h"
 
 #include "common/limits.h"
+#include "common/math/min_max.h"
 
 #include <stdatomic.h>
+
+/* Not for the store of a node below 1 GiB. That leaves the program, the reserve for a command and
+ * the least share of the clients. */
+enum { SMALL_BESIDE_BYTES = 160 * KV_MIB, SMALL_BESIDE_SIXTEENTHS = 5 };
 
 static uint64_t limit;
 static _Atomic uint64_t resident;
@@ -40,7 +45,8 @@ uint64_t kv_budget_limit(void)
 
 void kv_budget_note_resident(uint64_t bytes)
 {
-    const uint64_t others = less(bytes, kv_budget_client_bytes());
+    const uint64_t others =
+        less(bytes, kv_budget_client_bytes()) + load(&charged[KV_BUDGET_SOCKETS]);
     const uint64_t most = kv_budget_bound(KV_BUDGET_CLIENT_BYTES_MAX, KV_BUDGET_CLIENT_SHARE);
     /* The last quarter is for what clients get beyond their share before they are closed. */
     uint64_t share = limit == 0 ? UINT64_MAX : less(limit, command_reserve() + others) / 4 * 3;
@@ -58,7 +64,8 @@ uint64_t kv_budget_resident(void)
 
 uint64_t kv_budget_free(void)
 {
-    return limit == 0 ? UINT64_MAX : less(limit, load(&resident));
+    return limit == 0 ? UINT64_MAX
+                      : less(limit, load(&resident) + load(&charged[KV_BUDGET_SOCKETS]));
 }
 
 bool kv_budget_is_tight(void)
@@ -96,7 +103,9 @@ uint64_t kv_budget_read_room(uint64_t write_bytes)
 
 uint64_t kv_budget_store_share(void)
 {
-    const uint64_t share = less(limit, KV_BUDGET_BESIDE_BYTES + limit / KV_BUDGET_BESIDE_SHARE);
+    const uint64_t usual = KV_BUDGET_BESIDE_BYTES + limit / KV_BUDGET_BESIDE_SHARE;
+    const uint64_t small = kv_max_u64(SMALL_BESIDE_BYTES, limit / 16 * SMALL_BESIDE_SIXTEENTHS);
+    const uint64_t share = less(limit, kv_min_u64(usual, small));
 
     if (limit == 0) {
         return UINT64_MAX;

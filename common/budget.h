@@ -20,6 +20,7 @@ enum kv_budget_part {
     KV_BUDGET_EVENTS,      /* of watches and topics, which several connections share */
     KV_BUDGET_CLIENT_PARTS,
     KV_BUDGET_LOADING = KV_BUDGET_CLIENT_PARTS, /* no client's: a state that is being loaded */
+    KV_BUDGET_SOCKETS, /* the kernel's memory for clients; not resident, with a share of its own */
     KV_BUDGET_PARTS
 };
 
@@ -32,8 +33,8 @@ enum kv_budget_pressure {
     KV_BUDGET_EXHAUSTED, /* a quarter more than that: nor can any other that holds much */
 };
 
-/* Where the memory is. The parts add up to about the resident memory. */
-enum { KV_MEMORY_PARTS = 11 };
+/* Where the memory is. The parts add up to about the resident memory and the sockets. */
+enum { KV_MEMORY_PARTS = 12 };
 struct kv_memory_report {
     uint64_t limit_bytes, resident_bytes;
     struct {
@@ -48,7 +49,7 @@ uint64_t kv_budget_limit(void);
 /* Notes the resident memory of the process, and computes the share of clients from it. */
 void kv_budget_note_resident(uint64_t bytes);
 uint64_t kv_budget_resident(void);
-/* Returns what the resident memory leaves of the limit; UINT64_MAX without one. */
+/* Returns what the resident memory and the sockets leave of the limit; UINT64_MAX without one. */
 uint64_t kv_budget_free(void);
 /* Tells whether less is free than the next committed command may need. */
 bool kv_budget_is_tight(void);

@@ -140,8 +140,9 @@ void kv_config_print_markdown(FILE *out);
 void kv_config_print(const struct kv_config *config, FILE *out);
 
 /* max-data-bytes as a number. By default it is 70 % of the memory that a node may use, without what
- * it needs for itself. Members with as much memory thus reach the limit, and none is killed. First
- * members with the same host have equal shares of its memory, unless memory-limit is given. */
+ * it needs for itself; a node below 1 GiB needs less. Members with as much memory thus reach the
+ * limit, and none is killed. First members with the same host have equal shares of its memory,
+ * unless memory-limit is given. */
 uint64_t kv_config_data_limit(const struct kv_config *config, uint64_t memory_bytes);
 /* Returns how many nodes share the host's memory: 1 if memory-limit is given. */
 uint64_t kv_config_members_here(const struct kv_config *config);

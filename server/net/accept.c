@@ -1,10 +1,6 @@
 /* Accepts connections, up to max-connections. Runs on a network thread. */
 #include "server/net/net_internal.h"
 
-#include "common/budget.h"
-
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -66,17 +62,6 @@ static unsigned most_open(const struct kv_server_options *options)
            (options->max_over_limit ? options->max_over_limit : KV_NET_OVER_LIMIT_MAX);
 }
 
-/* A cgroup counts the kernel's buffers, but the budget cannot. So what a client does not read
- * stays in the node's own buffers. Bytes in flight do not count against this bound. */
-static void bound_unsent(int fd)
-{
-    const int bytes = (int)kv_budget_bound(KV_SOCKET_UNSENT_BYTES_MAX, KV_SOCKET_UNSENT_SHARE);
-
-    if (bytes < (int)KV_SOCKET_UNSENT_BYTES_MAX) {
-        (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
-    }
-}
-
 bool kv_conn_accept(struct kv_net_port *port)
 {
     struct kv_net_thread *thread = port->thread;
@@ -107,7 +92,7 @@ bool kv_conn_accept(struct kv_net_port *port)
         kv_conn_close(conn);
         return true;
     }
-    bound_unsent(fd);
+    kv_socket_open(conn, fd);
     uv_tcp_nodelay(&conn->tcp, 1);
     uv_tcp_keepalive(&conn->tcp, 1, KEEPALIVE_S);
     if (open > thread->server->options.max_connections && kv_login_drop_stranger(thread)) {

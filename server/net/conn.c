@@ -84,6 +84,7 @@ void kv_conn_close(struct kv_conn *conn)
     }
     kv_share_leave(conn);
     kv_relief_leave(conn);
+    kv_socket_close(conn);
     kv_login_abandon(conn);
     kv_usage_stop_waiting(conn);
     conn->protocol->end(conn);
@@ -450,6 +451,9 @@ static void take_messages(struct kv_conn *conn)
             break;
         }
         conn->in_start += (size_t)size;
+        if (conn->memory.place != KV_PLACE_NONE) {
+            kv_relief_leave_place(conn);
+        }
     }
     if (conn->in_start == conn->in.size) {
         conn->in_start = 0;
@@ -559,6 +563,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
         return;
     }
     conn->read_ms = uv_now(conn->thread->loop);
+    kv_socket_received(conn, (size_t)n);
     if (conn->is_tls) {
         kv_records_receive(conn, kv_slice_of(buf->base, (size_t)n));
     } else {

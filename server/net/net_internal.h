@@ -22,6 +22,7 @@
 #include "server/net/server.h"
 #include "server/net/tls/tls.h"
 #include "server/net/usage/shares.h"
+#include "server/net/usage/sockets.h"
 #include "server/net/usage/usage.h"
 #include "server/net/usage/usage_report.h"
 
@@ -176,6 +177,7 @@ struct kv_conn {
     uv_write_t write;
     bool write_under_way;
     struct kv_conn_memory memory;
+    struct kv_conn_socket socket;
     size_t protocol_bytes;  /* that the protocol holds; counted at the next read or kv_conn_put() */
     size_t n_requests;      /* without a final answer */
     size_t n_subscriptions; /* of these */
@@ -240,6 +242,7 @@ struct kv_net_thread {
     struct kv_net_answers *taking; /* out of the ring, and not all taken; may be NULL */
     struct kv_thread_shares shares;
     struct kv_thread_memory memory;
+    struct kv_thread_sockets sockets;
     size_t n_lingering;
     struct kv_net_batch *batch; /* being filled */
     struct kv_net_batch *spare_batches;
@@ -301,6 +304,7 @@ struct kv_server {
     void *stopped_arg;
     atomic_uint status_version;
     _Atomic uint64_t connections;
+    struct kv_server_sockets sockets;
     atomic_uint n_newcomers;             /* of these: a handshake is in progress, or awaited */
     _Atomic(struct kv_net_room *) rooms; /* that are awaited and were made; told with the wake */
     struct kv_large_pool larges;

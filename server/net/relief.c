@@ -4,6 +4,9 @@
 #include "common/log.h"
 #include "server/net/net_internal.h"
 
+#include <stdlib.h>
+#include <string.h>
+
 /* ---------------------------------------------------------------- accounts */
 
 static void account(struct kv_conn *conn, size_t keep_bytes)
@@ -33,8 +36,18 @@ void kv_relief_account(struct kv_conn *conn)
     account(conn, KV_CONNECTION_KEEP_BYTES);
 }
 
+void kv_relief_leave_place(struct kv_conn *conn)
+{
+    if (conn->memory.place == KV_PLACE_AWAITED) {
+        kv_dlist_remove(&conn->thread->memory.awaiting, &conn->memory.place_link);
+    }
+    conn->thread->memory.n_places -= conn->memory.place == KV_PLACE_HELD;
+    conn->memory.place = KV_PLACE_NONE;
+}
+
 void kv_relief_leave(struct kv_conn *conn)
 {
+    kv_relief_leave_place(conn);
     if (conn->thread->memory.large_reader == conn) {
         conn->thread->memory.large_reader = NULL;
     }
@@ -44,6 +57,8 @@ void kv_relief_leave(struct kv_conn *conn)
 
 /* The turn of a large request has this time, and more for the bytes that arrive. */
 enum { TURN_MS = 50, TURN_BYTES_PER_MS = 4096 };
+/* A connection loses its place after a silence, or when its request takes too long. */
+enum { PLACE_SILENT_MS = 500, PLACE_MS = 5000 };
 
 static size_t partial_bytes(const struct kv_conn *conn)
 {
@@ -64,10 +79,84 @@ bool kv_relief_holds_requests(const struct kv_conn *conn)
            kv_budget_pressure() >= KV_BUDGET_SHORT;
 }
 
+/* Thousands of requests that grow together would fill the share before the first is whole. So each
+ * connection may use only its part of an eighth of the share, once that eighth is in use. */
+static bool needs_place(const struct kv_conn *conn)
+{
+    const size_t bytes = partial_bytes(conn);
+
+    return bytes >= KV_NET_READ_BYTES_MIN / 2 && bytes <= KV_CONNECTION_KEEP_BYTES &&
+           bytes * conn->thread->server->connections > kv_budget_client_share() / 8 &&
+           kv_budget_charged(KV_BUDGET_CONNECTIONS) > kv_budget_client_share() / 8;
+}
+
+/* The connection keeps only the beginning of its request meanwhile. A buffer that shrank where it
+ * is would leave a hole that is too small for the next one. */
+static void await_place(struct kv_conn *conn)
+{
+    const size_t size = partial_bytes(conn);
+    uint8_t *data = malloc(size);
+
+    if (data) {
+        memcpy(data, conn->in.data + conn->in_start, size);
+        free(conn->in.data);
+        conn->in.data = data;
+        conn->in.size = conn->in.capacity = size;
+        conn->in_start = 0;
+    }
+    conn->read_bytes = KV_NET_READ_BYTES_MIN;
+    conn->memory.place = KV_PLACE_AWAITED;
+    kv_dlist_append(&conn->thread->memory.awaiting, &conn->memory.place_link);
+    kv_relief_account(conn);
+}
+
+/* The places get a sixteenth of the share: the fewer they are, the sooner each request is whole.
+ * There is only one while whole requests take a quarter of the share. */
+static void give_places(struct kv_net_thread *thread)
+{
+    struct kv_thread_memory *memory = &thread->memory;
+    const uint64_t place_bytes = KV_CONNECTION_KEEP_BYTES * thread->server->n_threads;
+
+    while (!kv_dlist_is_empty(&memory->awaiting)) {
+        struct kv_conn *conn = KV_DLIST_FIRST(&memory->awaiting, struct kv_conn, memory.place_link);
+
+        if (memory->n_places > 0 &&
+            (memory->n_places * place_bytes >= kv_budget_client_share() / 16 ||
+             kv_budget_charged(KV_BUDGET_REQUESTS) >= kv_budget_client_share() / 4)) {
+            kv_net_thread_tick_fast(thread);
+            return;
+        }
+        kv_relief_leave_place(conn);
+        conn->memory.place = KV_PLACE_HELD;
+        conn->memory.place_ms = uv_now(thread->loop);
+        memory->n_places++;
+        kv_conn_resume(conn);
+    }
+}
+
+/* A slow client must not keep others from a place. */
+static void take_old_places(struct kv_net_thread *thread)
+{
+    const uint64_t now_ms = uv_now(thread->loop);
+
+    KV_DLIST_FOR_EACH (conn, &thread->conns, struct kv_conn, link) {
+        if (conn->memory.place == KV_PLACE_HELD && (now_ms - conn->read_ms >= PLACE_SILENT_MS ||
+                                                    now_ms - conn->memory.place_ms >= PLACE_MS)) {
+            kv_relief_leave_place(conn);
+        }
+    }
+}
+
 bool kv_relief_holds_bytes(struct kv_conn *conn)
 {
     struct kv_thread_memory *memory = &conn->thread->memory;
 
+    if (conn->memory.place == KV_PLACE_NONE && needs_place(conn)) {
+        await_place(conn);
+    }
+    if (conn->memory.place == KV_PLACE_AWAITED) {
+        return true;
+    }
     if (memory->large_reader == conn && partial_bytes(conn) < memory->large_since_bytes) {
         memory->large_since_ms = 0;
     }
@@ -173,7 +262,13 @@ static bool has_backlog(const struct kv_conn *conn)
     return kv_conn_unread_bytes(conn) >= KV_NET_LARGE_BYTES;
 }
 
-/* Tells whether a connection may be closed. A NULL filter allows all. */
+/* The places have a bound, and their requests end soon. */
+static bool is_beyond_place(const struct kv_conn *conn)
+{
+    return conn->memory.place != KV_PLACE_HELD || holding_of(conn) > KV_CONNECTION_SHORT_BYTES;
+}
+
+/* Tells whether a connection may be closed. */
 typedef bool conn_filter(const struct kv_conn *conn);
 
 /* NULL: none holds more than an ordinary client. */
@@ -183,7 +278,7 @@ static struct kv_conn *find_fullest(const struct kv_net_thread *thread, conn_fil
     uint64_t most = KV_CONNECTION_SPARED_BYTES;
 
     KV_DLIST_FOR_EACH (conn, &thread->conns, struct kv_conn, link) {
-        if (!conn->closing && holding_of(conn) > most && (!filter || filter(conn))) {
+        if (!conn->closing && holding_of(conn) > most && filter(conn)) {
             fullest = conn;
             most = holding_of(conn);
         }
@@ -194,6 +289,7 @@ static struct kv_conn *find_fullest(const struct kv_net_thread *thread, conn_fil
 /* The backlog is freed now, so that others are not closed for it in this turn. */
 static void close_with_backlog(struct kv_conn *conn)
 {
+    kv_socket_drop_unsent(conn);
     kv_conn_close_slow(conn);
     kv_net_larges_done(conn, kv_output_drop(&conn->out, kv_output_size(&conn->out)));
     account(conn, 0);
@@ -203,7 +299,8 @@ static void close_with_backlog(struct kv_conn *conn)
 static void close_for_memory(struct kv_conn *conn)
 {
     /* Otherwise the protocol may be working on the bytes. */
-    const bool awaits_bytes = conn->reading || conn->memory.is_slowed;
+    const bool awaits_bytes =
+        conn->reading || conn->memory.is_slowed || conn->memory.place == KV_PLACE_AWAITED;
 
     if (awaits_bytes && !conn->is_busy && !conn->yields && !conn->last_word &&
         conn->tls.stage == KV_CONN_DECIDED && partial_bytes(conn) >= holding_of(conn) / 4) {
@@ -278,8 +375,25 @@ static int64_t excess_bytes(void)
     return (int64_t)(kv_budget_client_bytes() - spared) - (int64_t)kv_budget_client_share();
 }
 
+/* Receive buffers have a bound, so only send queues can take the sockets far beyond their share. */
+static void close_unsent(struct kv_net_thread *thread, int64_t bytes)
+{
+    KV_DLIST_FOR_EACH (conn, &thread->conns, struct kv_conn, link) {
+        if (bytes > 0 && conn->socket.unsent_bytes >= KV_NET_LARGE_BYTES) {
+            bytes -= conn->socket.held_bytes;
+            close_with_backlog(conn);
+        }
+    }
+}
+
 void kv_relief_turn(struct kv_net_thread *thread)
 {
+    const uint64_t socket_bytes = kv_sockets_turn(thread);
+
+    if (socket_bytes > 0 && kv_budget_is_tight()) {
+        close_unsent(thread, (int64_t)socket_bytes);
+    }
+    give_places(thread);
     thread->memory.n_searches = 0;
     /* The http port has only small buffers. */
     if (kv_budget_pressure() < KV_BUDGET_EXCEEDED || thread->server->options.logins_of ||
@@ -287,7 +401,7 @@ void kv_relief_turn(struct kv_net_thread *thread)
         return;
     }
     trim_all(thread);
-    close_fullest(thread, excess_bytes(), NULL);
+    close_fullest(thread, excess_bytes(), is_beyond_place);
 }
 
 void kv_relief_tick(struct kv_net_thread *thread)
@@ -305,6 +419,9 @@ void kv_relief_tick(struct kv_net_thread *thread)
         kv_net_batch_free_spare(thread);
     }
     close_fullest(thread, replies_over > all_over ? replies_over : all_over, has_stopped_reading);
+    if (!kv_dlist_is_empty(&thread->memory.awaiting)) {
+        take_old_places(thread);
+    }
     if (thread->memory.has_slowed) {
         resume_slowed(thread, -all_over);
     }

@@ -3,6 +3,8 @@
 #ifndef KV_NET_RELIEF_H
 #define KV_NET_RELIEF_H
 
+#include "common/list.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -10,12 +12,18 @@
 struct kv_conn;
 struct kv_net_thread;
 
+/* In a crowd, a connection needs one of few places to read more of a request than its part. */
+enum kv_place { KV_PLACE_NONE, KV_PLACE_AWAITED, KV_PLACE_HELD };
+
 struct kv_conn_memory {
     size_t buffer_bytes; /* of its buffers, as charged */
     size_t held_bytes;   /* the same with the large replies and shared events that it has to send */
     size_t request_bytes; /* of its requests that end by themselves soon */
     uint32_t n_requests;  /* that hold these */
     bool is_slowed;       /* it is not read, and no answer of its own will end that */
+    enum kv_place place;
+    uint64_t place_ms;          /* when it got the place */
+    struct kv_dlink place_link; /* among those that await one */
 };
 
 struct kv_thread_memory {
@@ -25,15 +33,20 @@ struct kv_thread_memory {
     size_t large_since_bytes;     /* of the request at that time */
     unsigned n_searches;          /* for the connection that holds most, in this turn */
     bool has_slowed;
+    struct kv_dlist awaiting; /* connections without a place, the first comer first */
+    size_t n_places;          /* that are held */
 };
 
 /* Frees buffers that are empty and large, and charges what the connection holds. */
 void kv_relief_account(struct kv_conn *conn);
 /* The connection is closing. */
 void kv_relief_leave(struct kv_conn *conn);
+/* The request that it was reading is whole. */
+void kv_relief_leave_place(struct kv_conn *conn);
 /* Tells whether the connection takes no further request until it has fewer answers ahead. */
 bool kv_relief_holds_requests(const struct kv_conn *conn);
-/* Tells whether the rest of a large request stays in the socket, until a tick resumes it. */
+/* Tells whether the rest of a large request stays in the socket, until a turn or tick resumes it.
+ */
 bool kv_relief_holds_bytes(struct kv_conn *conn);
 /* A message for it has taken more memory. If the turn's end is too late for that, closes the
  * fullest connection that has a backlog, which may be this one. */
@@ -44,7 +57,8 @@ bool kv_relief_is_flooding(const struct kv_conn *conn);
 bool kv_relief_is_short_for_strangers(void);
 /* Refuses the request that the connection is sending, and ends the connection. */
 void kv_relief_refuse(struct kv_conn *conn);
-/* At the end of each turn: closes those that hold most, if the share is exceeded. */
+/* At the end of each turn: gives free places away. Closes those that hold most, if a share is
+ * exceeded. */
 void kv_relief_turn(struct kv_net_thread *thread);
 /* At each tick: closes those that do not read, and resumes those that were slowed. */
 void kv_relief_tick(struct kv_net_thread *thread);

@@ -553,6 +553,7 @@ bind_port(struct kv_server *server, unsigned port, const char *listen, struct kv
     for (unsigned i = 0; i < server->n_threads && status == 0; i++) {
         server->threads[i].ports[port].api = api;
         server->threads[i].ports[port].listen_fd = fds[i];
+        kv_sockets_listen(server, fds[i]);
     }
     return status;
 }

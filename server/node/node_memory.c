@@ -381,5 +381,6 @@ void kv_node_memory_report(const struct kv_node *node, struct kv_memory_report *
          {"connections", kv_budget_charged(KV_BUDGET_CONNECTIONS)},
          {"replies", kv_budget_charged(KV_BUDGET_REPLIES)},
          {"events", kv_budget_charged(KV_BUDGET_EVENTS)},
-         {"other", less(kv_budget_resident(), store.bytes + loading + kv_budget_client_bytes())}}};
+         {"other", less(kv_budget_resident(), store.bytes + loading + kv_budget_client_bytes())},
+         {"sockets", kv_budget_charged(KV_BUDGET_SOCKETS)}}};
 }

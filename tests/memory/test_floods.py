@@ -3,15 +3,19 @@ serve a small client meanwhile."""
 
 import contextlib
 import json
+import re
+import resource
 import selectors
 import socket
 import struct
+import subprocess
 import time
 
 import pytest
 
 import capped
 import kvcluster
+import writers
 from ended import SANITIZE
 from gatewayapi import b64
 from kvcluster import HOST, LONG, MIB, frame, kv
@@ -121,6 +125,50 @@ def test_flood(tmp_path, name, threads):
         flood(node, stack, words, 900 if name in FLOODS else 100, is_served)
         for _ in range(200):
             is_served()
+
+
+def kernel_bytes(port):
+    """Returns the memory in the buffers of the server's sockets at the port, as ss shows it."""
+    text = subprocess.check_output(["ss", "-Htmn", f"sport = :{port}"], text=True)
+    return sum(int(n) for found in re.findall(r"\(r(\d+),.*?,f(\d+),w(\d+)", text) for n in found)
+
+
+@pytest.mark.parametrize("threads", [0, 3] if LONG else [3])
+def test_a_crowd_of_writers_is_served_within_the_share_of_sockets(tmp_path, threads):
+    """With Linux's own sizes, the receive buffers take over 128 KiB each."""
+    def look():
+        held.append((kernel_bytes(node.ports["redis"]), node.part_bytes("sockets")))
+        assert client.call("SET", "small", "v") == b"+OK\r\n"
+
+    held = []
+    cluster = capped.Cluster(tmp_path, 256 * MIB, nodes=1, options=[f"--net-threads={threads}"])
+    with cluster, cluster.nodes[1].redis() as client:
+        node = cluster.nodes[1]
+        replies = writers.write((HOST, node.ports["redis"]), 900, 1800, kvcluster.PATIENCE_S, look)
+        kernel, counted = map(max, zip(*held))
+        assert kernel <= 256 * MIB / 8
+        assert counted >= kernel / 2
+        assert replies[b"+OK"] >= 0.9 * replies.total(), replies
+        kvcluster.wait_until(lambda: node.part_bytes("sockets") < MIB, "the count falls")
+
+
+@pytest.mark.parametrize("reply_bytes", [20000, 60000])
+def test_unread_replies_in_sockets_do_not_fill_a_node(tmp_path, reply_bytes):
+    """A socket takes the smaller reply whole. It would keep the larger one after a close."""
+    resource.setrlimit(resource.RLIMIT_NOFILE, resource.getrlimit(resource.RLIMIT_NOFILE)[1:] * 2)
+    with capped.Cluster(tmp_path, 128 * MIB, nodes=1) as cluster, contextlib.ExitStack() as stack:
+        node = cluster.nodes[1]
+        client = stack.enter_context(node.redis())
+        assert client.call("SET", "value", b"v" * reply_bytes) == b"+OK\r\n"
+        for _ in range(4000):
+            connection = stack.enter_context(socket.socket())
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+            connection.connect((HOST, node.ports["redis"]))
+            connection.sendall(encode("GET", "value"))
+            with contextlib.suppress(ConnectionResetError):
+                connection.recv(1, socket.MSG_PEEK)
+        assert kernel_bytes(node.ports["redis"]) < 60 * MIB
+        assert client.call("STRLEN", "value") == b":%d\r\n" % reply_bytes
 
 
 def test_unread_pipelines_leave_room_in_the_queue(tmp_path):

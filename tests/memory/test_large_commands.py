@@ -86,17 +86,18 @@ def test_copies_of_long_members_stop_at_the_memory(tmp_path):
             for i in range(64):
                 client.send_request(copy=kv.Copy(key=b"z", to=b"%d" % i), deadline_ms=60000)
             codes = [client.receive().code for _ in range(64)]
-        assert 24 <= codes.count(kv.OK) <= 32 and codes[-1] == kv.NO_SPACE
+        assert 36 <= codes.count(kv.OK) <= 44 and codes[-1] == kv.NO_SPACE
 
 
 def test_a_read_takes_free_memory_and_a_write_the_unused_room(tmp_path):
     heap = "local s, t = ('x'):rep(1e6), {} for i = 1, 60 do t[i] = s .. i end return #t"
-    with capped.Cluster(tmp_path, 384 * MIB, nodes=1) as cluster:
+    options = ["--max-data-bytes=205MiB"]
+    with capped.Cluster(tmp_path, 384 * MIB, nodes=1, options=options) as cluster:
         with cluster.nodes[1].redis() as client:
             sha1 = client.call("SCRIPT", "LOAD", heap).split()[1]
             read, write = ("EVALSHA_RO", sha1, 0), ("EVALSHA", sha1, 0)
             assert client.call(*read) == client.call(*write) == b":60\r\n"
             assert client.call("SET", "s", bytes(MIB)) == b"+OK\r\n"
-            assert ask(client, [("COPY", "s", i) for i in range(150)])[-1].startswith(b"-OOM")
+            assert ask(client, [("COPY", "s", i) for i in range(210)])[-1].startswith(b"-OOM")
             assert b"command-memory" in client.call(*write)
             assert client.call(*read) == b":60\r\n"

@@ -116,7 +116,7 @@ def test_the_activation_waits_for_memory(release, tmp_path):
         assert node.put(b"0", bytes(MIB)).code == kv.OK
         for i in range(1, 70):
             assert node.call(copy=kv.Copy(key=b"0", to=b"%d" % i)).code == kv.OK
-    with Cluster(tmp_path, nodes=1, options=["--memory-limit=256MiB"]) as cluster:
+    with Cluster(tmp_path, nodes=1, options=["--memory-limit=224MiB"]) as cluster:
         node = cluster.leader()
         reply = node.call(cluster_upgrade=kv.ClusterUpgrade())
         assert reply.code == kv.CONDITION_FAILED

@@ -42,6 +42,17 @@ static void memory_that_nobody_charges_leaves_less_for_clients(void **state)
     assert_true(kv_budget_is_critical());
 }
 
+static void sockets_are_not_free_memory(void **state)
+{
+    (void)state;
+    kv_budget_charge(KV_BUDGET_SOCKETS, 28 * KV_MIB);
+    kv_budget_note_resident(400 * KV_MIB);
+    assert_int_equal(kv_budget_free(), LIMIT - 428 * KV_MIB);
+    assert_int_equal(kv_budget_client_share(), 60 * KV_MIB);
+    assert_int_equal(kv_budget_client_bytes(), 0);
+    kv_budget_charge(KV_BUDGET_SOCKETS, -28 * (int64_t)KV_MIB);
+}
+
 static void a_client_may_hold_little_until_the_share_is_exhausted(void **state)
 {
     (void)state;
@@ -98,6 +109,7 @@ int main(void)
 #define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         CASE(memory_that_nobody_charges_leaves_less_for_clients),
+        CASE(sockets_are_not_free_memory),
         CASE(a_client_may_hold_little_until_the_share_is_exhausted),
         CASE(a_large_backlog_stops_growing_above_the_share),
         CASE(a_large_buffer_is_freed_only_when_memory_is_tight),

@@ -138,7 +138,9 @@ static void test_data_limit(void **state)
     (void)state;
     assert_int_equal(load(ARGS("--node-id=1"), NULL), 0);
     assert_int_equal(kv_config_data_limit(&config, 10000 * KV_MIB), (7000 - 128) * KV_MIB);
-    assert_int_equal(kv_config_data_limit(&config, 512 * KV_MIB), (358 - 128) * KV_MIB);
+    assert_int_equal(kv_config_data_limit(&config, 512 * KV_MIB), 288 * KV_MIB);
+    assert_int_equal(kv_config_data_limit(&config, 384 * KV_MIB), 160 * KV_MIB);
+    assert_int_equal(kv_config_data_limit(&config, 256 * KV_MIB), 64 * KV_MIB);
     assert_int_equal(kv_config_data_limit(&config, 100 * KV_MIB), 64 * KV_MIB);
     assert_int_equal(kv_config_data_limit(&config, UINT64_MAX), KV_DATA_BYTES_MAX);
     assert_int_equal(kv_config_data_limit(&config, 0), 0);
