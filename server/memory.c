@@ -1,6 +1,7 @@
 #include "server/memory.h"
 
 #include "common/budget.h"
+#include "common/math/min_max.h"
 #include "common/memory/available.h"
 #include "common/memory/blocks.h"
 #include "server/machine/memory.h"
@@ -10,6 +11,7 @@
 enum {
     HEAP_BUFFER_SHARE = 128, /* of the limit: a larger buffer has a mapping of its own */
     KEPT_BLOCKS_SHARE = 64,
+    KEPT_BLOCKS_DATA_SHARE = 32, /* of data-limit */
     TRIM_SHARE = 32, /* of the limit: so much that nobody counts makes a trim worth its time */
     TRIM_INTERVAL_MS = 100,
     TIGHT_TRIM_INTERVAL_MS = 25,
@@ -26,13 +28,21 @@ enum {
 /* By itself glibc keeps freed buffers of up to this size, and twice as much for each thread. */
 #define HEAP_BUFFER_BYTES_MAX (32 * KV_MIB)
 
+/* A data limit of 0 is none. */
+static void keep_blocks(uint64_t data_limit)
+{
+    const uint64_t most = kv_budget_bound(KV_BLOCKS_KEPT_MAX * KV_BLOCK_BYTES, KEPT_BLOCKS_SHARE);
+    const uint64_t wanted = kv_max_u64(data_limit / KEPT_BLOCKS_DATA_SHARE, 2 * KV_BLOCK_BYTES);
+
+    kv_blocks_keep((data_limit == 0 ? most : kv_min_u64(most, wanted)) / KV_BLOCK_BYTES);
+}
+
 void kv_memory_init(struct kv_memory *memory, uint64_t limit_bytes)
 {
     *memory = (struct kv_memory){.other_bytes = UINT64_MAX};
     kv_budget_set_limit(limit_bytes);
     kv_budget_note_resident(kv_resident_memory());
-    kv_blocks_keep(kv_budget_bound(KV_BLOCKS_KEPT_MAX * KV_BLOCK_BYTES, KEPT_BLOCKS_SHARE) /
-                   KV_BLOCK_BYTES);
+    keep_blocks(0);
     kv_blocks_keep_heap(kv_budget_bound(HEAP_BUFFER_BYTES_MAX, HEAP_BUFFER_SHARE));
 }
 
@@ -106,6 +116,7 @@ void kv_memory_turn(struct kv_memory *memory, const struct kv_node *node, uint64
     wait_ms = kv_budget_free() / GROWTH_BYTES_PER_MS;
     wait_ms = wait_ms > MEASURE_MS_MIN ? wait_ms : MEASURE_MS_MIN;
     memory->due_ms = now_ms + (wait_ms < MEASURE_MS_MAX ? wait_ms : MEASURE_MS_MAX);
+    keep_blocks(kv_machine_settings_of(kv_node_machine(node))->data_bytes);
     other = uncounted_bytes(node);
     memory->other_bytes = other < memory->other_bytes ? other : memory->other_bytes;
     if (must_trim_idle(memory, other, now_ms) || must_trim_full(memory, other, now_ms)) {

@@ -115,8 +115,10 @@ void kv_block_give(void *block, bool small)
 
 void kv_blocks_keep(size_t n)
 {
+    (void)pthread_mutex_lock(&mutex);
     kept_max = n < KV_BLOCKS_KEPT_MAX ? n : KV_BLOCKS_KEPT_MAX;
     ahead = n < KV_BLOCKS_AHEAD ? n : KV_BLOCKS_AHEAD;
+    (void)pthread_mutex_unlock(&mutex);
 }
 
 void kv_blocks_keep_heap(size_t buffer_bytes)

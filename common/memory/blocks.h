@@ -22,7 +22,7 @@ void kv_block_give(void *block, bool small);
 void kv_block_set_small(void *block, bool small);
 /* Gives the whole pages between two offsets of a small block back. Their content is lost. */
 void kv_block_release(void *block, size_t begin, size_t end);
-/* Lets fewer blocks stay, and be made ready ahead. Before the thread starts. */
+/* Lets fewer blocks stay, and be made ready ahead, from now on. */
 void kv_blocks_keep(size_t n);
 /* Lets malloc reuse buffers of up to this size, and keep twice as much free at the end of each
  * thread's heap. Before other threads start. */

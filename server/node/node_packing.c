@@ -9,17 +9,29 @@ enum {
     TURN_WORK_MAX = 32 * STEP_WORK,
     QUIET_MS = 1000,       /* without a request or a change: then one step follows the other */
     BUSY_STEP_MS = 40,     /* between two steps under load */
-    CHANGE_WORK_MAX = 512, /* what a change pays when the store has reached its share */
+    CHANGE_WORK_MAX = 512, /* what a change pays from three quarters of the target on */
+    TARGET_BYTES_MIN = 32 * KV_MIB, /* less is not worth the work */
     HEAT_HALVED_MS = 5000,
     HOT_BYTES = 256, /* a store with less for each recent change would unpack what a step packs */
 };
 
-/* From half of the store's share on, packing must keep up with the changes. */
-static uint64_t work_per_change(uint64_t bytes)
+/* Returns the memory that the store should stay within. Operators size a host by data-limit, and
+ * loose records take several times their weight. */
+static uint64_t target_bytes(const struct kv_node *node)
 {
-    const uint64_t half = kv_budget_store_share() / 2;
+    const uint64_t limit = kv_machine_settings_of(node->machine)->data_bytes;
+    const uint64_t share = kv_budget_store_share();
 
-    return bytes > half ? CHANGE_WORK_MAX * kv_min_u64(bytes - half, half) / half : 0;
+    return limit == 0 ? share : kv_min_u64(share, kv_max_u64(limit + limit / 4, TARGET_BYTES_MIN));
+}
+
+/* Packing keeps up with the changes at about half of the target. A later start would leave so many
+ * holes of loose records that they alone fill a small node. */
+static uint64_t work_per_change(uint64_t bytes, uint64_t target)
+{
+    const uint64_t from = target / 4, span = target / 2;
+
+    return bytes > from ? CHANGE_WORK_MAX * kv_min_u64(bytes - from, span) / span : 0;
 }
 
 static bool is_hot(struct kv_node_packing *packing, uint64_t bytes, uint64_t now_ms)
@@ -51,7 +63,7 @@ bool kv_node_packing_turn(struct kv_node *node)
         packing->quiet_ms = now_ms + QUIET_MS;
     }
     kv_machine_memory_get(node->machine, &memory);
-    work = kv_min_u64(n_new * work_per_change(memory.bytes), TURN_WORK_MAX);
+    work = kv_min_u64(n_new * work_per_change(memory.bytes, target_bytes(node)), TURN_WORK_MAX);
     if (now_ms >= packing->quiet_ms || now_ms >= packing->step_ms) {
         packing->step_ms = now_ms + BUSY_STEP_MS;
         work += now_ms < packing->quiet_ms && is_hot(packing, memory.bytes, now_ms) ? 0 : STEP_WORK;

@@ -4,6 +4,7 @@ import os
 import pathlib
 import random
 import re
+import uuid
 
 import pytest
 
@@ -12,7 +13,7 @@ import datasets
 import kvcluster
 from ended import SANITIZE
 from kvcluster import HOST, MIB, STEADY_LEADER, WITH_REDIS, kv, wait_until
-from resp import ask
+from resp import ask, encode
 
 pytestmark = pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer has its own memory")
 
@@ -65,6 +66,60 @@ def test_the_data_limit_counts_about_the_packed_memory_of_random_data(tmp_path, 
         packed = datasets.commands(row, datasets.Random(), row.items // 20)
         assert datasets.send((HOST, node.ports["redis"]), packed) == []
         wait_until(has_settled_close, "the sizes agree")
+
+
+def test_an_idle_node_compresses_json_also_after_a_restart(tmp_path):
+    def is_compressed():
+        return node.metrics()['kvd_memory_bytes{part="data"}'] < 0.8 * content_bytes
+
+    chance = random.Random(1)
+    fields = [b"name", b"created_at", b"session_token", b"country", b"last_login", b"visits"]
+    values = {str(uuid.UUID(int=chance.getrandbits(128))): b"{%b}" % b",".join(
+        b'"%b":%d' % (field, chance.getrandbits(chance.randint(1, 40)))
+        for field in chance.sample(fields, chance.randint(3, 6))) for _ in range(40000)}
+    content_bytes = sum(len(key) + len(value) for key, value in values.items())
+    with kvcluster.Cluster(tmp_path, nodes=1, options=[WITH_REDIS]) as cluster:
+        node = cluster.nodes[1]
+        configure(node, "history-bytes", 0)
+        packed = b"".join(encode("SET", *pair) for pair in values.items())
+        assert datasets.send((HOST, node.ports["redis"]), packed) == []
+        wait_until(is_compressed, "the values are compressed")
+        assert node.call(snapshot_now=kv.SnapshotNow(), deadline_ms=60000).code == kv.OK
+        node.kill()
+        node.start()
+        cluster.wait_serving()
+        wait_until(is_compressed, "the loaded values are compressed")
+        with node.redis() as client:
+            keys = chance.sample(list(values), 2000)
+            assert ask(client, [("GET", key) for key in keys]) == [
+                b"$%d\r\n%b\r\n" % (len(values[key]), values[key]) for key in keys]
+
+
+def test_a_busy_node_packs_by_its_data_limit(tmp_path):
+    """Loose, these keys take twice their weight. The host's memory is no reason to pack."""
+    chance = random.Random(1)
+    with kvcluster.Cluster(tmp_path, nodes=1, options=[WITH_REDIS]) as cluster:
+        node = cluster.nodes[1]
+        configure(node, "data-limit", 32 * MIB)
+        configure(node, "history-bytes", MIB)
+        packed = b"".join(
+            encode("MSET", *(chance.randbytes(size) for _ in range(100) for size in (16, 40)))
+            for _ in range(4500))
+        assert datasets.send((HOST, node.ports["redis"]), packed) == []
+        metrics = node.metrics()
+        assert metrics['kvd_memory_bytes{part="data"}'] < 1.4 * metrics["kvd_used_bytes"]
+
+
+def test_a_cache_gets_over_half_of_a_node_of_512_mib(tmp_path):
+    with capped.Cluster(tmp_path, 512 * MIB, nodes=1) as cluster:
+        node = cluster.nodes[1]
+        with node.redis() as client:
+            assert client.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru") == b"+OK\r\n"
+            for first in range(0, 3200, 100):
+                writes = [("SET", first + i, bytes(100000)) for i in range(100)]
+                assert set(ask(client, writes)) == {b"+OK\r\n"}
+        assert node.metrics()["kvd_evictions_total"] > 0
+        assert node.ask_status().keys * 100000 > 270 * MIB
 
 
 def write_small_keys(node, number, make_value):

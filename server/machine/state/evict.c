@@ -21,6 +21,10 @@ enum {
  * version of the machine. */
 enum { SPARE_DROPS_MAX = 262144 };
 
+/* Of the data limit: the room for history while most evicted values are short, so that no client
+ * reads them. The least is twice what long events keep. These too change only with a version. */
+enum { SHORT_HISTORY_SHARE = 32, SHORT_HISTORY_BYTES_MIN = 8 * KV_MIB };
+
 /* What to evict. */
 struct demand {
     struct kv_cache_scope scope; /* the cache, or its part below a quota */
@@ -220,8 +224,13 @@ static uint64_t fill_limit(const struct kv_machine_settings *settings)
 {
     const uint64_t most = kv_settings_data_limit(settings) / KV_CACHE_HISTORY_SHARE;
     const uint64_t least = most / KV_CACHE_HISTORY_SHARE;
-    const uint64_t wanted = settings->history_bytes > least ? settings->history_bytes : least;
+    const uint64_t short_bytes =
+        kv_max_u64(kv_settings_data_limit(settings) / SHORT_HISTORY_SHARE, SHORT_HISTORY_BYTES_MIN);
+    uint64_t wanted = settings->history_bytes > least ? settings->history_bytes : least;
 
+    if (settings->short_history != KV_SHORT_HISTORY_OFF) {
+        wanted = kv_min_u64(wanted, short_bytes);
+    }
     return kv_settings_data_limit(settings) - (wanted < most ? wanted : most);
 }
 
