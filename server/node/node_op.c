@@ -248,12 +248,10 @@ void kv_node_finish(struct kv_node *node, struct kv_op *op, Kv__Reply *reply)
     kv_budget_clear(&node->reply_buf);
 }
 
-/* Returns the keys of a request whose COMPACTED the node itself makes, or NULL. */
+/* Returns the keys of a read in pieces, or NULL. The request of a subscription has no body. */
 static const Kv__KeyRange *range_of(const Kv__Request *request)
 {
     switch (request->command_case) {
-    case KV__REQUEST__COMMAND_WATCH:
-        return request->watch->range;
     case KV__REQUEST__COMMAND_RANGE:
         return request->range->range;
     case KV__REQUEST__COMMAND_COUNT:
@@ -272,7 +270,7 @@ static void fill_hint(struct kv_node *node, const struct kv_op *op, int status, 
         hint->leader_id = leader;
         hint->leader_address = (char *)(uintptr_t)kv_node_client_address(node, leader);
     }
-    if (status == KV_COMPACTED) {
+    if (status == KV_COMPACTED && hint->oldest_start_revision == 0) {
         const struct kv_machine_floor floor =
             kv_machine_floor_of_range(node->machine, range_of(op->request));
 

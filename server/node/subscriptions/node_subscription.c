@@ -226,17 +226,20 @@ static bool is_lost(const struct kv_node *node, const struct kv_subscription *su
 static void fail_lost(struct kv_node *node, struct kv_subscription *sub)
 {
     const struct kv_machine_floor floor = sub->kind->floor(node, sub);
+    struct kv_refusal refusal = {.hint = KV__HINT__INIT};
 
     KV_REACHED("stream-compacted");
     node->subscriptions.lost++;
-    kv_node_fail(node,
-                 sub->op,
-                 KV_COMPACTED,
-                 "revision %" PRId64 " is compacted, the oldest that can be read is %" PRId64
-                 ": read what is there at that one, and watch from behind it%s",
-                 sub->next_revision,
-                 floor.oldest_revision,
-                 floor.advice);
+    refusal.hint.oldest_revision = floor.oldest_revision;
+    refusal.hint.oldest_start_revision = floor.start_revision;
+    (void)kv_error_set(&refusal.error,
+                       KV_COMPACTED,
+                       "revision %" PRId64 " is compacted, the oldest that can be read is %" PRId64
+                       ": read what is there at that one, and watch from behind it%s",
+                       sub->next_revision,
+                       floor.oldest_revision,
+                       floor.advice);
+    kv_node_refuse(node, sub->op, &refusal);
 }
 
 /* ---------------------------------------------------------------- begin and end */

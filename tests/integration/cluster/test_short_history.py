@@ -73,6 +73,8 @@ def test_configuration_keeps_its_history_through_churn_flush_and_restart(node):
     reply = node.get(b"cache/0", at_revision=good + 3)
     assert reply.code == kv.COMPACTED and "short-history" in reply.message
     assert reply.hint.oldest_revision == node.ask_status().oldest_revision
+    result = node.kvctl("watch", "cache/0", "--rev", str(good))
+    assert result.returncode == 4 and "short-history" in result.stderr
     # etcd's clients compact at revisions that only the long history has.
     etcdctl(f"compact {good + 1}")
     assert "compacted" in etcdctl.error(f"get app/host --rev {good}")
