@@ -16,7 +16,7 @@ LANGUAGE = "C11"
 
 def defined(root):
     """How often each number is defined."""
-    pages = sorted((root / "docs" / "internals").glob("*.md"))
+    pages = sorted((root / "docs" / "internals").rglob("*.md"))
     return collections.Counter(guard or invariant for page in pages
                                for guard, invariant in DEFINITION.findall(page.read_text()))
 

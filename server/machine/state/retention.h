@@ -1,4 +1,5 @@
-/* How much history is kept: the budgets of short and long events (docs/internals/history.md). */
+/* How much history is kept: the budgets of short and long events
+ * (docs/internals/history/classes.md). */
 #ifndef KV_MACHINE_RETENTION_H
 #define KV_MACHINE_RETENTION_H
 

@@ -2,7 +2,7 @@
  * a change made: its kind (set or deleted), key, revision and, by `older`, what it replaced. What
  * watches tell is made of them (events.h).
  *
- * Two things that must not be mixed (docs/internals/machine.md, M9 to M11):
+ * Two things that must not be mixed (docs/internals/history/log.md, M9 to M11):
  * - What is kept, and its size, is a function of the log alone: the events after the base
  *   revision. Moving the oldest readable revision takes events out of the count at once.
  * - Memory follows in bounded steps, when nothing pinned sees it. How far it has come is nobody's

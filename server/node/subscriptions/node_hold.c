@@ -1,5 +1,5 @@
 /* Holds on short history, for this node's watches and for its reads of the last minute
- * (docs/internals/history.md). A hold that fails is proposed again with the next look. */
+ * (docs/internals/history/classes.md). A hold that fails is proposed again with the next look. */
 #include "common/reached.h"
 #include "server/node/node_internal.h"
 

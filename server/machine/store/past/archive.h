@@ -1,4 +1,5 @@
-/* The archive: the long events that have left the store's history (docs/internals/history.md).
+/* The archive: the long events that have left the store's history
+ * (docs/internals/history/classes.md).
  *
  * It is a second log of events. An archived event is a record with the key, revision and flags of
  * the original, but no value. Its `older` is a copy of the live version that it replaced, or NULL.

@@ -1,5 +1,5 @@
 /* What a store knows of its past beside its history, and which revisions a range can be read at
- * (docs/internals/history.md).
+ * (docs/internals/history/classes.md).
  *
  * The store's history has all events after its oldest revision S. The archive has the long ones
  * after its own oldest revision L, up to S. Each range has a floor between the two. */

@@ -1,5 +1,6 @@
 /* Zones: intervals that partition the keys, each with the newest revision of a short event in it.
- * They tell which ranges have lost no event to the short budget (docs/internals/history.md).
+ * They tell which ranges have lost no event to the short budget
+ * (docs/internals/history/classes.md).
  *
  * Short events stamp an open zone. A closed zone has long keys or none, and keeps its revision.
  * Zones are part of the state. They depend neither on freeing nor on packing. */

@@ -1,4 +1,4 @@
-/* Short and long history against a complete one (docs/internals/history.md).
+/* Short and long history against a complete one (docs/internals/history/classes.md).
  *
  * Three machines get the same writes. One keeps everything. The subject and its replica cut short
  * history; the replica frees slowly, packs nothing and is often loaded from its snapshot. Each past
