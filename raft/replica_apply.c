@@ -196,10 +196,24 @@ static void trim_cache(struct kv_replica *r)
     }
 }
 
+/* Beside a turn that applies so long, two system calls for its CPU time cost little. */
+enum { LONG_TURN_NS = 100000 };
+
+/* On a busy host the monotonic clock also counts the time of other processes. 0: not measured. */
+static uint64_t cpu_ns_if_long(const struct kv_replica *r)
+{
+    const struct kv_clock *clock = &r->env.clock;
+
+    return r->was_long_turn && r->applied_index < raft_commit_index(&r->raft) && clock->ops->cpu_ns
+               ? clock->ops->cpu_ns(clock->clock)
+               : 0;
+}
+
 bool kv_replica_apply_some(struct kv_replica *r)
 {
     const struct kv_clock *clock = &r->env.clock;
     const uint64_t began_ns = clock->ops->now_ns(clock->clock);
+    const uint64_t began_cpu_ns = cpu_ns_if_long(r);
     uint64_t spent_ns = 0;
     enum outcome outcome = APPLIED_ENTRY;
 
@@ -215,7 +229,11 @@ bool kv_replica_apply_some(struct kv_replica *r)
             break;
         }
     }
-    kv_snapshots_note_work(&r->snapshots, spent_ns);
+    if (spent_ns > 0) {
+        spent_ns = began_cpu_ns != 0 ? clock->ops->cpu_ns(clock->clock) - began_cpu_ns : spent_ns;
+        r->was_long_turn = spent_ns > LONG_TURN_NS;
+        kv_snapshots_note_work(&r->snapshots, spent_ns);
+    }
     trim_cache(r);
     return outcome != APPLIED_NOTHING;
 }

@@ -139,6 +139,7 @@ struct kv_replica {
     uint64_t first_told_commit;
     uint64_t applied_index;
     struct kv_apply_reader apply_reader;
+    bool was_long_turn;    /* the last one that applied entries */
     bool has_applied_part; /* of the entry after applied_index */
     /* The configuration as of the applied index, encoded. */
     struct kv_buf applied_configuration;

@@ -230,6 +230,8 @@ struct kv_clock_ops {
     uint64_t (*random)(void *clock);
     /* As now_ns, but it also counts while the host is suspended. Only for leader leases. */
     uint64_t (*boot_ns)(void *clock);
+    /* CPU time of the core's thread, which costs a system call. NULL: now_ns stands for it. */
+    uint64_t (*cpu_ns)(void *clock);
 };
 struct kv_clock {
     const struct kv_clock_ops *ops;

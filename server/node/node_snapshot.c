@@ -29,7 +29,7 @@ uint64_t kv_node_state_bytes(void *arg)
 /* The constants are at the low end of what the host of docs/benchmarks.md needs. */
 uint64_t kv_node_state_load_ns(void *arg)
 {
-    enum { NS_PER_RECORD = 150, NS_PER_KIB = 1500 };
+    enum { NS_PER_RECORD = 300, NS_PER_KIB = 1500 };
     const struct kv_node *node = arg;
     struct kv_machine_stats stats;
 

@@ -86,7 +86,8 @@ static uint64_t clock_boot(void *arg)
     return clock->local_ns + (node->sim->now_ns - clock->global_ns) * clock->rate_ppm / PPM;
 }
 
-static const struct kv_clock_ops clock_ops = {clock_now, clock_set_timer, clock_random, clock_boot};
+static const struct kv_clock_ops clock_ops = {
+    clock_now, clock_set_timer, clock_random, clock_boot, NULL};
 
 /* One event is kept in the heap: an earlier deadline adds one, a later one waits for it. */
 void sim_node_arm(struct sim_node *node)

@@ -96,7 +96,8 @@ static uint64_t clock_random(void *arg)
     return cluster_random(((struct sim_node *)arg)->cluster, UINT64_C(1) << 30);
 }
 
-static const struct kv_clock_ops clock_ops = {clock_now, clock_set_timer, clock_random, clock_now};
+static const struct kv_clock_ops clock_ops = {
+    clock_now, clock_set_timer, clock_random, clock_now, NULL};
 
 static void worker_submit(void *arg, struct kv_job *job)
 {

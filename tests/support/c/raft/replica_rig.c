@@ -68,7 +68,12 @@ static uint64_t boot_ns(void *arg)
     return rig->now_ns + rig->suspended_ns;
 }
 
-static const struct kv_clock_ops clock_ops = {now_ns, set_timer, next_random, boot_ns};
+static uint64_t cpu_ns(void *arg)
+{
+    return ((const struct replica_rig *)arg)->cpu_ns;
+}
+
+static const struct kv_clock_ops clock_ops = {now_ns, set_timer, next_random, boot_ns, cpu_ns};
 
 static bool has_leader_leases(void *arg)
 {
@@ -166,7 +171,8 @@ on_apply(void *arg, uint64_t index, uint64_t term, enum kv_entry_type type, stru
     KV_ASSERT(index < sizeof rig->applied / sizeof rig->applied[0]);
     rig->applied[index] = term;
     rig->n_applied = index;
-    rig->now_ns += rig->apply_ns;
+    rig->now_ns += rig->apply_ns + rig->preempted_ns;
+    rig->cpu_ns += rig->apply_ns;
     if (index == rig->fails_at) {
         kv_replica_end(rig->replica);
     }

@@ -47,7 +47,9 @@ struct replica_rig {
     uint64_t random;
     uint64_t snapshot_log_bytes; /* these two to be set before a start; 0: default */
     uint64_t wal_segment_bytes;
-    uint64_t apply_ns;    /* that an entry takes */
+    uint64_t apply_ns;     /* that an entry takes */
+    uint64_t preempted_ns; /* that it takes besides, without CPU time */
+    uint64_t cpu_ns;
     uint64_t state_bytes; /* these two as the state reports them */
     uint64_t load_ns;
     uint64_t fails_at; /* the owner cannot apply this entry; 0: it can do all */

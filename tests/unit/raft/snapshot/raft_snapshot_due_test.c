@@ -46,6 +46,13 @@ static void small_entries_that_take_long_make_one_due(void **state)
     assert_in_range(entries_until_snapshot(200, 10, 10 * MS), 100, 150);
 }
 
+static void the_time_of_other_processes_does_not_count(void **state)
+{
+    (void)state;
+    rig.preempted_ns = 40 * MS;
+    assert_in_range(entries_until_snapshot(200, 10, 10 * MS), 100, 150);
+}
+
 static void a_replay_may_take_as_long_as_the_load(void **state)
 {
     (void)state;
@@ -91,6 +98,7 @@ int main(void)
 #define CASE(name) cmocka_unit_test_setup_teardown(name, open_follower, close_healthy_replica)
     const struct CMUnitTest tests[] = {
         CASE(small_entries_that_take_long_make_one_due),
+        CASE(the_time_of_other_processes_does_not_count),
         CASE(a_replay_may_take_as_long_as_the_load),
         CASE(more_log_allows_a_longer_replay),
         CASE(less_log_does_not_ask_for_a_shorter_replay),
