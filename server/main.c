@@ -154,17 +154,8 @@ static uint64_t clock_random(void *arg)
     return app->random * UINT64_C(2685821657736338717) >> 16;
 }
 
-static uint64_t clock_cpu_ns(void *arg)
-{
-    struct timespec time = {0};
-
-    (void)arg;
-    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
-    return (uint64_t)time.tv_sec * 1000000000 + (uint64_t)time.tv_nsec;
-}
-
 static const struct kv_clock_ops clock_ops = {
-    clock_now_ns, clock_set_timer, clock_random, clock_boot_ns, clock_cpu_ns};
+    clock_now_ns, clock_set_timer, clock_random, clock_boot_ns, kv_thread_cpu_ns};
 
 /* ---------------------------------------------------------------- what the node tells */
 

@@ -14,5 +14,7 @@ struct kv_turn_cpu {
 
 /* Notes the end of a turn. Turns of up to 2 ms before it can count with it. */
 void kv_turn_cpu_note(struct kv_turn_cpu *cpu, uint64_t now_ns);
+/* Returns the CPU time of the calling thread. It fits kv_clock_ops.cpu_ns. */
+uint64_t kv_thread_cpu_ns(void *unused);
 
 #endif
