@@ -145,8 +145,9 @@ static void a_view_is_opened_or_not(void **state)
     struct kv_buf bytes;
 
     (void)state;
-    /* The view, its marks; copies of sessions and waiters; one each for copies of records. */
-    assert_int_equal(open_views(&malloc_fails), 3);
+    /* The view, its marks and zones; copies of sessions and waiters; one each for copies of
+     * records. */
+    assert_int_equal(open_views(&malloc_fails), 4);
     assert_int_equal(open_views(&realloc_fails), 3);
     read_all(&bytes);
     assert_int_equal(bytes.size, golden.size);
