@@ -73,6 +73,11 @@ bool kv_budget_is_tight(void)
     return kv_budget_free() < command_reserve();
 }
 
+bool kv_budget_is_low(void)
+{
+    return kv_budget_free() < 3 * command_reserve();
+}
+
 bool kv_budget_is_idle(void)
 {
     return atomic_load_explicit(&idle, memory_order_relaxed);

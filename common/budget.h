@@ -53,7 +53,9 @@ uint64_t kv_budget_resident(void);
 uint64_t kv_budget_free(void);
 /* Tells whether less is free than the next committed command may need. */
 bool kv_budget_is_tight(void);
-/* Tells whether less than half of that is free. */
+/* Tells whether less than three times that is free. */
+bool kv_budget_is_low(void);
+/* Tells whether less than half of what that command may need is free. */
 bool kv_budget_is_critical(void);
 /* Tells whether enough is free for the copies of a write on its way through the log. */
 bool kv_budget_fits_write(uint64_t bytes);

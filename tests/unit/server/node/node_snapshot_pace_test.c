@@ -2,6 +2,7 @@
 #include "tests/support/c/node/cluster.h"
 #include "tests/support/c/request.h"
 
+#include "common/budget.h"
 #include "common/limits.h"
 #include "raft/replica_internal.h"
 #include "server/node/node_internal.h"
@@ -101,6 +102,20 @@ static void a_snapshot_rests_only_beside_a_slow_log(void **state)
     assert_in_range(snapshot_ms(&rig, 0), 0, rests_ms / 4);
     assert_in_range(snapshot_ms(&rig, 10), rests_ms, 2 * rests_ms);
     assert_in_range(snapshot_ms(&rig, VALUE_BYTES), 0, rests_ms / 4);
+    cluster_free(rig.cluster);
+}
+
+/* Writes during a snapshot take memory until it ends. */
+static void a_snapshot_does_not_rest_while_memory_is_low(void **state)
+{
+    struct rig rig = new_rig(1, 0);
+
+    (void)state;
+    fill(&rig);
+    kv_budget_set_limit(512 * KV_MIB);
+    kv_budget_note_resident(350 * KV_MIB);
+    assert_in_range(snapshot_ms(&rig, 10), 0, BLOCKS * KV_SNAPSHOT_TAKE_REST_MS / 4);
+    kv_budget_set_limit(0);
     cluster_free(rig.cluster);
 }
 
@@ -247,6 +262,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_snapshot_rests_only_beside_a_slow_log),
+        cmocka_unit_test(a_snapshot_does_not_rest_while_memory_is_low),
         cmocka_unit_test(a_snapshot_keeps_ahead_of_a_log_of_large_entries),
         cmocka_unit_test(a_snapshot_rests_for_a_limited_time),
         cmocka_unit_test(a_rest_ends_without_further_writes),
