@@ -87,7 +87,8 @@ static bool needs_place(const struct kv_conn *conn)
 
     return bytes >= KV_NET_READ_BYTES_MIN / 2 && bytes <= KV_CONNECTION_KEEP_BYTES &&
            bytes * conn->thread->server->connections > kv_budget_client_share() / 8 &&
-           kv_budget_charged(KV_BUDGET_CONNECTIONS) > kv_budget_client_share() / 8;
+           kv_budget_charged(KV_BUDGET_CONNECTIONS) > kv_budget_client_share() / 8 &&
+           kv_conn_is_decided(conn);
 }
 
 /* The connection keeps only the beginning of its request meanwhile. A buffer that shrank where it

@@ -17,7 +17,7 @@
 enum {
     SOCKETS_SHARE = 8,
     FIRST_SHARE = 16,               /* the first buffers of max-connections */
-    TUNED_SHARE = 32,               /* buffers that the kernel sizes, each counted at its maximum */
+    LARGE_SHARE = 32,               /* a few large buffers, each counted at its maximum */
     POOL_SHARE = 32,                /* the growth of all others */
     FIRST_BYTES_MIN = 8 * KV_KIB,   /* a few packets */
     FIRST_BYTES_MAX = 128 * KV_KIB, /* Linux's default */
@@ -57,6 +57,12 @@ static void fix_buffer(int fd, uint64_t bytes)
     (void)set_option(fd, SOL_SOCKET, SO_RCVBUF, bytes / 2);
 }
 
+static void widen_buffer(int fd, uint64_t bytes)
+{
+    fix_buffer(fd, bytes);
+    (void)set_option(fd, IPPROTO_TCP, TCP_WINDOW_CLAMP, bytes);
+}
+
 /* False: Linux is older than 5.14. */
 static bool tune_buffer(int fd)
 {
@@ -88,7 +94,12 @@ void kv_sockets_listen(struct kv_server *server, int fd)
     }
     sockets->first_bytes =
         (uint32_t)kv_min_u64(kv_max_u64(bytes, FIRST_BYTES_MIN), FIRST_BYTES_MAX);
-    sockets->n_tunable = (int64_t)(share_of(TUNED_SHARE) / tuned_bytes_max());
+    sockets->n_large = (int64_t)(share_of(LARGE_SHARE) / tuned_bytes_max());
+    /* Tuning is better, because net.core.rmem_max bounds a fixed size. */
+    if (sockets->n_large == 0) {
+        sockets->n_large = 2;
+        sockets->large_bytes = (uint32_t)(share_of(LARGE_SHARE) / 2);
+    }
     fix_buffer(fd, sockets->first_bytes);
     (void)tune_buffer(fd);
 }
@@ -112,15 +123,18 @@ static void grow_buffer(struct kv_conn *conn)
     const uint32_t bytes = fair_bytes(conn);
 
     if (bytes >= socket->buffer_bytes / 2 * 3) {
-        fix_buffer(fd_of(conn), bytes);
-        (void)set_option(fd_of(conn), IPPROTO_TCP, TCP_WINDOW_CLAMP, bytes);
+        widen_buffer(fd_of(conn), bytes);
         sockets->granted_bytes += bytes - socket->buffer_bytes;
         socket->granted_bytes += bytes - socket->buffer_bytes;
         socket->buffer_bytes = bytes;
-    } else if (sockets->n_tunable > 0) {
-        sockets->n_tunable--;
-        (void)tune_buffer(fd_of(conn));
-        socket->is_tuned = true;
+    } else if (sockets->n_large > 0) {
+        if (sockets->large_bytes > 0) {
+            widen_buffer(fd_of(conn), sockets->large_bytes);
+        } else {
+            (void)tune_buffer(fd_of(conn));
+        }
+        sockets->n_large--;
+        socket->is_large = true;
         socket->buffer_bytes = 0;
     }
 }
@@ -166,7 +180,7 @@ void kv_socket_close(struct kv_conn *conn)
     struct kv_server_sockets *sockets = &conn->thread->server->sockets;
 
     sockets->granted_bytes -= conn->socket.granted_bytes;
-    sockets->n_tunable += conn->socket.is_tuned;
+    sockets->n_large += conn->socket.is_large;
     charge(&conn->socket, 0);
     conn->socket = (struct kv_conn_socket){0};
 }

@@ -19,7 +19,7 @@ struct kv_conn_socket {
     uint32_t received_bytes; /* since the last measurement or growth */
     uint32_t held_bytes;     /* as measured and charged */
     uint32_t unsent_bytes;   /* of these, in the send queue */
-    bool is_tuned;           /* the kernel sizes the receive buffer */
+    bool is_large;           /* it has one of the few large receive buffers */
     uint64_t sent_bytes;     /* of the connection at the last measurement */
 };
 
@@ -29,8 +29,9 @@ struct kv_thread_sockets {
 };
 
 struct kv_server_sockets {
-    uint32_t first_bytes; /* the receive buffer of a new connection; 0: the kernel sizes all */
-    _Atomic int64_t n_tunable;
+    uint32_t first_bytes;    /* the receive buffer of a new connection; 0: the kernel sizes all */
+    uint32_t large_bytes;    /* of a large one; 0: the kernel tunes it */
+    _Atomic int64_t n_large; /* that are left */
     _Atomic int64_t granted_bytes;
 };
 
