@@ -70,7 +70,12 @@ bool kv_node_packing_turn(struct kv_node *node)
     }
     packing->wake_ms = packing->step_ms;
     if (work > 0) {
-        (void)kv_machine_pack(node->machine, work);
+        /* New packs do not fit into the holes of loose records, so packing first takes memory. */
+        if (kv_budget_is_tight() && memory.excess_slack_bytes > 0) {
+            (void)kv_machine_defragment(node->machine, work);
+        } else {
+            (void)kv_machine_pack(node->machine, work);
+        }
         kv_node_spent(node, "reclaim");
     }
     return now_ms >= packing->quiet_ms;
