@@ -157,10 +157,7 @@ static void print_differing_settings(struct kvctl *kvctl)
     kv_config_list_free(&list);
     if (kv_config_get(kvctl->client, "short-history", &options, &short_history, &error) == 0 &&
         short_history == 0) {
-        fprintf(kvctl->err,
-                "%s  short-history    0; 1 saves the memory of a history of Redis, Memcached and "
-                "DynamoDB writes\n",
-                heading);
+        fprintf(kvctl->err, "%s  short-history    0 mode; new: 2\n", heading);
     }
 }
 

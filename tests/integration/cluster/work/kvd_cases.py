@@ -142,6 +142,8 @@ def kvd(n: int) -> list[Case]:
         ("txn", {"then": [read_all] * 1000 + [write], "each_alone": True}),
         ("txn", {"then": [read_all] * 1000 + [{"ttl": {"key": b"zset"}}], "each_alone": True}),
         ("compact", {"revision": 2}),
+        ("history_hold", {"revision": 2}),
+        ("revision_at", {"unix_ms": 1}),
         ("digest", {"range": {"special": "ALL"}}),
         ("script", script),
         ("script_read", script),
