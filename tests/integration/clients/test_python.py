@@ -104,7 +104,7 @@ def test_keys(client):
     versions = list(client.key_history("history"))
     assert [v.revision for v in versions[:3]] == revisions and versions[3].entry is None
     assert list(client.key_history("history", descending=True)) == versions[::-1]
-    wait_until(lambda: client.revision_at(datetime.now()) > revisions[-1], "the deletion has a date")
+    wait_until(lambda: client.revision_at(datetime.now()) > revisions[-1], "a date of the deletion")
     assert client.revision_at(timedelta(days=2)) == 1
     digests = [client.digest(kvd.prefix("history"), revision=at) for at in (*revisions, 0)]
     assert [d.keys for d in digests] == [1, 1, 1, 0] and len({d.hash for d in digests}) == 4

@@ -31,11 +31,13 @@ def move_on(shards, key):
 
 
 def test_a_time_is_a_revision_of_the_shard_that_has_the_key(cluster, ctl):
-    keys = [next(key for n in range(100) if cluster.owners()[slot_of(key := f"{{t{n}}}/k")] == shard)
+    owners = cluster.owners()
+    keys = [next(key for n in range(100) if owners[slot_of(key := f"{{t{n}}}/k")] == shard)
             for shard in (1, 2, 3)] + ["home/t/k"]
     for value, key in enumerate(keys):
         ctl("pipe", stdin=f"put {key} old\n" * 50 * value + f"put {key} {value}\n")
-    wait_until(lambda: run_kvctl(cluster[2].endpoints(), "get", keys[-1], "--at", "300ms").stdout.strip() == "3",
+    words = "get", keys[-1], "--at", "300ms"
+    wait_until(lambda: run_kvctl(cluster[2].endpoints(), *words).stdout.strip() == "3",
                "the puts are 300 ms old")
     for value, key in enumerate(keys):
         then = json.loads(ctl("history", key, "--json"))["versions"][-1]["time"]
