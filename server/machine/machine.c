@@ -329,8 +329,7 @@ void kv_machine_stats(const struct kv_machine *machine, struct kv_machine_stats 
         .elements = kv_tree_count(&machine->store.elements),
         .history_bytes = kv_store_history_bytes(&machine->store),
         .oldest_bytes = kv_store_oldest_bytes(&machine->store),
-        .short_history_bytes =
-            machine->store.history.short_bytes + machine->store.history.oldest_short_bytes,
+        .short_history_bytes = kv_store_short_bytes(&machine->store),
         .long_oldest_revision = kv_store_long_oldest(&machine->store),
         .versions = kv_store_versions(&machine->store),
         .used_bytes = kv_machine_used_bytes(machine),

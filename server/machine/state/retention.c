@@ -35,14 +35,10 @@ int64_t kv_retention_date(const struct kv_machine *machine)
 
 /* ---------------------------------------------------------------- budgets */
 
-static uint64_t short_bytes(const struct kv_store *store)
-{
-    return store->history.short_bytes + store->history.oldest_short_bytes;
-}
-
 static uint64_t long_bytes(const struct kv_store *store)
 {
-    return kv_store_history_bytes(store) + kv_store_oldest_bytes(store) - short_bytes(store);
+    return kv_store_history_bytes(store) + kv_store_oldest_bytes(store) -
+           kv_store_short_bytes(store);
 }
 
 static uint64_t short_budget(const struct kv_machine *machine)
@@ -57,8 +53,9 @@ int64_t kv_retention_due_ms(const struct kv_machine *machine)
     const struct kv_history_mark *mark = kv_history_first_mark(&store->history);
     int64_t held_ms;
 
-    if (short_bytes(store) <= machine->store.past.short_bytes_min || !store->past.has_classes ||
-        short_bytes(store) <= short_budget(machine) || kv_moves_is_source(store)) {
+    if (kv_store_short_bytes(store) <= machine->store.past.short_bytes_min ||
+        !store->past.has_classes || kv_store_short_bytes(store) <= short_budget(machine) ||
+        kv_moves_is_source(store)) {
         return INT64_MAX;
     }
     held_ms = kv_holds_end_ms(&store->past.holds,
@@ -89,7 +86,7 @@ static enum cut choose_cut(struct kv_machine *machine, uint64_t room_bytes)
     struct kv_store *store = &machine->store;
     const struct kv_history_mark *mark = kv_history_first_mark(oldest_log(store));
     const uint64_t most = machine->settings.history_bytes;
-    const uint64_t n_short = short_bytes(store), n_long = long_bytes(store);
+    const uint64_t n_short = kv_store_short_bytes(store), n_long = long_bytes(store);
 
     if (mark && (is_too_old(machine, mark) || n_long > most)) {
         return CUT_LONG;
@@ -147,7 +144,7 @@ void kv_retention_cut_short(struct kv_machine *machine, int64_t revision)
 {
     struct kv_store *store = &machine->store;
 
-    while (short_bytes(store) > store->history.new_short_bytes) {
+    while (kv_store_short_bytes(store) > store->history.new_short_bytes) {
         const struct kv_history_mark *mark = kv_history_first_mark(&store->history);
 
         if (mark && mark->revision > revision) {
@@ -187,7 +184,7 @@ struct kv_machine_floor kv_machine_floor_of_range(const struct kv_machine *machi
 
 bool kv_machine_wants_holds(const struct kv_machine *machine)
 {
-    const uint64_t bytes = short_bytes(&machine->store);
+    const uint64_t bytes = kv_store_short_bytes(&machine->store);
 
     return bytes > machine->store.past.short_bytes_min / 2 && machine->store.past.has_classes &&
            bytes > short_budget(machine) / 2;

@@ -153,6 +153,12 @@ static inline struct kv_large kv_record_large(const struct kv_record *record)
         kv_get_u64(p), kv_get_u64(p + 8), kv_get_u64(p + 16), kv_get_u64(p + 24)};
 }
 
+static inline bool kv_record_has_same_collection(const struct kv_record *a,
+                                                 const struct kv_record *b)
+{
+    return a->is_large && b->is_large && kv_record_large(a).id == kv_record_large(b).id;
+}
+
 /* What it counts against limits: by content, never by allocator. */
 static inline uint64_t kv_record_cost(const struct kv_record *record)
 {

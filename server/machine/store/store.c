@@ -267,15 +267,10 @@ static void uncount(struct kv_store *store, const struct kv_record *record)
     store->state_hash -= kv_record_hash(record);
 }
 
-static bool is_same_collection(const struct kv_record *a, const struct kv_record *b)
-{
-    return a->is_large && b->is_large && kv_record_large(a).id == kv_record_large(b).id;
-}
-
 static void
 tell_waiters(struct kv_store *store, const struct kv_record *record, const struct kv_record *older)
 {
-    const bool stays = older && is_same_collection(older, record);
+    const bool stays = older && kv_record_has_same_collection(older, record);
 
     if (record->type == KV_MACHINE_TYPE_LIST || record->type == KV_MACHINE_TYPE_ZSET ||
         (record->type == KV_MACHINE_TYPE_STREAM && !stays)) {
@@ -344,7 +339,8 @@ static void count_version(struct kv_store *store, struct kv_record *record, bool
         uncount(store, older);
         kv_deadlines_remove(store, older);
         kv_quotas_note(&store->quotas, older, -1);
-        record->drops = older->is_large && !keeps_collection && !is_same_collection(older, record);
+        record->drops =
+            older->is_large && !keeps_collection && !kv_record_has_same_collection(older, record);
     }
     if (!record->tombstone) {
         kv_deadlines_add(store, record);
@@ -371,7 +367,9 @@ static void commit(struct kv_store *store, struct kv_record *record, bool keeps_
  * revisions of this one have. */
 static void note_departure(struct kv_store *store, const struct kv_record *record)
 {
-    if (record->is_large && store->past.has_classes) {
+    /* Without classes, kv_zones_rebuild() finds the event, unless short events let it be archived.
+     */
+    if (record->is_large && (store->past.has_classes || kv_store_short_bytes(store) > 0)) {
         kv_zones_stamp(store, kv_record_key(record), store->revision + 1);
     }
 }

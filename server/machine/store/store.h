@@ -158,6 +158,11 @@ static inline uint64_t kv_store_oldest_bytes(const struct kv_store *store)
 {
     return store->history.oldest_bytes + store->past.archive.events.oldest_bytes;
 }
+/* Returns the part of short events in the two sums above. */
+static inline uint64_t kv_store_short_bytes(const struct kv_store *store)
+{
+    return store->history.short_bytes + store->history.oldest_short_bytes;
+}
 /* Returns the number of replaced values that reads can see. */
 static inline uint64_t kv_store_versions(const struct kv_store *store)
 {

@@ -240,8 +240,7 @@ bool history_is_too_large(const struct kv_machine *machine)
     const uint64_t bytes = kv_store_history_bytes(store) + kv_store_oldest_bytes(store);
 
     return bytes > kv_machine_history_room(machine) || bytes > machine->settings.history_bytes ||
-           store->history.short_bytes + store->history.oldest_short_bytes >
-               store->past.short_bytes_min;
+           kv_store_short_bytes(store) > store->past.short_bytes_min;
 }
 
 void history_check_cut(const struct history_cut *cut, struct checkers *checkers)

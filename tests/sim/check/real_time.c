@@ -55,7 +55,7 @@ static int64_t past_of(const struct history_call *call)
     return revision;
 }
 
-/* The oldest revision of the long history that an answered compaction left; 0: it is none. */
+/* The oldest revision that an answered compaction left; 0: it is none. */
 static int64_t oldest_of(const struct history_call *call)
 {
     Kv__Reply *reply = call->status == 0 && call->cls == KV_COMMAND_WRITE
@@ -65,14 +65,6 @@ static int64_t oldest_of(const struct history_call *call)
                          ? reply->compact->oldest_revision
                          : 0;
 
-    if (oldest > 0) {
-        Kv__Request *request = kv__request__unpack(NULL, call->request.size, call->request.data);
-        const int64_t asked = request->compact->revision, previous = reply->compact->previous;
-
-        oldest =
-            asked < oldest && previous < oldest ? (asked > previous ? asked : previous) : oldest;
-        kv__request__free_unpacked(request, NULL);
-    }
     if (reply) {
         kv__reply__free_unpacked(reply, NULL);
     }

@@ -58,9 +58,9 @@ void kv_past_need(struct kv_store *store, const struct kv_key_span *span, int64_
 
 const char *kv_past_advice(const struct kv_store *store, int64_t floor)
 {
-    return floor > kv_store_long_oldest(store)
-               ? "; writes of Redis, Memcached and DynamoDB clients have a short history, unless "
-                 "the setting short-history is 0"
+    return store->past.has_classes && floor > kv_store_long_oldest(store)
+               ? "; Redis, Memcached or DynamoDB clients wrote here, and their history is short: "
+                 "name other keys, or see the setting short-history"
                : "";
 }
 

@@ -263,7 +263,7 @@ void kv_zones_stamp(struct kv_store *store, struct kv_slice key, int64_t revisio
         zone = open_zone(store, key);
         kv_copies_rewind(&store->copies, mark);
     }
-    zone->revision = revision;
+    zone->revision = revision > zone->revision ? revision : zone->revision;
 }
 
 /* Closes the gap between the key's neighbours, as far as it lies in the key's zone. */
@@ -338,6 +338,27 @@ static bool is_of_short_key(struct kv_store *store, const struct kv_record *reco
     return kv_record_is_short(older ? older : record);
 }
 
+/* Stamps the keys that a large collection has left by a rename or swap, as far as the history goes.
+ */
+static void stamp_departures(struct kv_store *store)
+{
+    const size_t mark = kv_copies_mark(&store->copies);
+    struct kv_history_reader events;
+
+    kv_history_read_after(&store->history, store->history.base_revision, &events);
+    for (const struct kv_record *event; (event = kv_history_reader_peek(&events, &store->copies));
+         kv_history_reader_next(&events)) {
+        const struct kv_record *older = kv_record_older(event, &store->copies);
+
+        if (older && older->is_large && !event->drops &&
+            !kv_record_has_same_collection(older, event)) {
+            kv_zones_stamp(store, kv_record_key(event), event->mod_revision);
+        }
+        kv_copies_rewind(&store->copies, mark);
+        kv_fiber_step();
+    }
+}
+
 void kv_zones_rebuild(struct kv_store *store)
 {
     struct kv_zones *zones = &store->past.zones;
@@ -345,7 +366,9 @@ void kv_zones_rebuild(struct kv_store *store)
     struct kv_tree_cursor cursor;
     struct run run = {0};
 
-    open_as_one(zones, 0, zones->n)->is_open = false;
+    for (size_t i = 0; i < zones->n; i++) {
+        zones->all[i].is_open = false;
+    }
     kv_tree_seek_first(&store->tree, &cursor);
     for (const struct kv_record *record; (record = kv_tree_cursor_get(&cursor));
          kv_tree_next(&cursor)) {
@@ -366,6 +389,7 @@ void kv_zones_rebuild(struct kv_store *store)
         kv_fiber_step();
     }
     end_run(store, &run);
+    stamp_departures(store);
 }
 
 bool kv_zones_restore(struct kv_zones *zones, struct kv_slice start, int64_t revision, bool is_open)

@@ -60,7 +60,8 @@ struct kv_zones_sum kv_zones_sum(const struct kv_zones *zones, const struct kv_k
 void kv_zones_stamp(struct kv_store *store, struct kv_slice key, int64_t revision);
 /* Notes a long event of the key. */
 void kv_zones_close(struct kv_store *store, struct kv_slice key);
-/* Makes the zones anew in one pass over the keys. All get the highest revision so far. */
+/* Closes all zones, and opens them over the short keys. They keep their revisions. It walks all
+ * keys and events. */
 void kv_zones_rebuild(struct kv_store *store);
 /* Appends a zone of a snapshot, or replaces the first one. False: it does not fit there. */
 bool kv_zones_restore(struct kv_zones *zones, struct kv_slice start, int64_t revision, bool is_open)

@@ -244,6 +244,13 @@ static void administer(struct world *world)
             write_text(world, request_of("history_hold { revision: %" PRId64 " }", revision));
         }
         break;
+    case 6:
+        if (below(world, 4) == 0) {
+            write_text(world, request_of("config_set { name: 'short-history' value: 0 }"));
+            write_by_chance(world);
+            write_text(world, request_of("config_set { name: 'short-history' value: 1 }"));
+        }
+        break;
     case 4:
     case 5:
         machine_rig_reload(&world->replica);

@@ -152,6 +152,24 @@ static void a_chosen_size_keeps_one_history(void **state)
     assert_in_range(stats().short_history_bytes, 1, BUDGET);
 }
 
+static void turning_it_off_and_on_keeps_the_long_history(void **state)
+{
+    const int64_t first = put("motd", "old");
+    Kv__Reply *reply;
+
+    (void)state;
+    put("motd", "new");
+    churn("cache", true, 100, 200);
+    machine_rig_set(&rig, "short-history", KV_SHORT_HISTORY_OFF);
+    machine_rig_set(&rig, "short-history", KV_SHORT_HISTORY_ON);
+    assert_true(can_read("motd", first));
+    assert_false(can_read("cache", first));
+    /* A compaction tells what can still be read. */
+    reply = machine_rig_write(&rig, call_compact(&arena, first));
+    assert_int_equal(reply->compact->oldest_revision, first);
+    kv__reply__free_unpacked(reply, NULL);
+}
+
 static void a_hold_lasts_a_minute_and_yields_to_history_bytes(void **state)
 {
     const int64_t first = churn("cache", true, 1, 0);
@@ -230,22 +248,36 @@ static void a_deleted_long_key_parts_two_zones(void **state)
     assert_true(can_read("cb/host", revision));
 }
 
-static void a_renamed_collection_takes_its_past_along(void **state)
+/* The setting has this value until after the rename. */
+static void check_renamed_collection(enum kv_short_history setting)
 {
     Kv__Request *request;
     int64_t revision;
 
-    (void)state;
+    machine_rig_set(&rig, "short-history", setting);
     machine_rig_expect(&rig, call_hash_set(&arena, "app/h", 0, 200, "a"), KV__CODE__OK);
     revision = kv_machine_revision(rig.machine);
     request = call_rename(&arena, "app/h", "moved", false);
-    request->is_short = true;
+    request->by_redis = true;
     machine_rig_expect(&rig, request, KV__CODE__OK);
+    machine_rig_set(&rig, "short-history", KV_SHORT_HISTORY_ON);
     request = call_hash_delete(&arena, "moved", 0, 10);
     request->is_short = true;
     machine_rig_expect(&rig, request, KV__CODE__OK);
     churn("cache", true, 100, 200);
     machine_rig_expect(&rig, call_hash_get_all(&arena, "app/h", revision), KV__CODE__COMPACTED);
+}
+
+static void a_renamed_collection_takes_its_past_along(void **state)
+{
+    (void)state;
+    check_renamed_collection(KV_SHORT_HISTORY_ON);
+}
+
+static void so_does_one_from_before_short_history(void **state)
+{
+    (void)state;
+    check_renamed_collection(KV_SHORT_HISTORY_OFF);
 }
 
 /* Returns 0 for COMPACTED. */
@@ -343,11 +375,13 @@ int main(void)
         TEST(the_budget_grows_with_the_live_data),
         TEST(one_large_revision_is_cut_too),
         TEST(a_chosen_size_keeps_one_history),
+        TEST(turning_it_off_and_on_keeps_the_long_history),
         TEST(a_hold_lasts_a_minute_and_yields_to_history_bytes),
         TEST(at_the_data_limit_the_larger_class_is_cut),
         TEST(an_entry_archives_a_bounded_part),
         TEST(a_deleted_long_key_parts_two_zones),
         TEST(a_renamed_collection_takes_its_past_along),
+        TEST(so_does_one_from_before_short_history),
         TEST(dates_lead_to_revisions_also_in_the_archive),
         TEST(revisions_from_before_the_upgrade_have_no_dates),
         TEST(a_live_view_has_no_replaced_value),
