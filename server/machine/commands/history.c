@@ -105,7 +105,7 @@ int kv_run_compact(struct kv_machine *machine, const Kv__Request *request, struc
                                    revision + (request->compact->with_events != 0));
     }
     kv__compact_result__init(&answer->result.compact);
-    answer->result.compact.oldest_revision = machine->store.history.oldest_revision;
+    answer->result.compact.oldest_revision = kv_store_long_oldest(&machine->store);
     if (kv_machine_version(machine) >= 10 && previous > KV_REVISION_FIRST) {
         answer->result.compact.previous = previous;
     }
