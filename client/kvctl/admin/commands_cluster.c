@@ -274,6 +274,14 @@ static int set_setting(struct kvctl *kvctl, const char *unit)
         kv_config_get(kvctl->client, name, &options, &value, &error) == 0) {
         warn_of_data_limit(kvctl, kvctl->client, "kvctl config set");
     }
+    if (strcmp(name, "history-bytes") == 0 &&
+        kv_config_get(kvctl->client, "short-history", &options, &value, &error) == 0 &&
+        value == 0) {
+        fputs(
+            "kvctl config set: writes of Redis, Memcached and DynamoDB clients share this history; "
+            "`kvctl config set short-history 1` gives them a short one\n",
+            kvctl->err);
+    }
     return KVCTL_OK;
 }
 

@@ -89,6 +89,13 @@ static int read_settings(struct catalog *catalog)
     status = status ? status : ask(catalog, KVCTL_REQUEST(CONFIG_GET, config_get, &get));
     if (status == 0) {
         add_setting(catalog, catalog->page->config_get->entry);
+        get.name = (char *)"short-history";
+        status = ask(catalog, KVCTL_REQUEST(CONFIG_GET, config_get, &get));
+        if (status == 0) {
+            add_setting(catalog, catalog->page->config_get->entry);
+        }
+        /* An older machine version has one history. */
+        status = status == KV_NOT_FOUND || status == KV_UNSUPPORTED ? 0 : status;
     }
     return status;
 }
@@ -431,12 +438,16 @@ static int copy(struct kvctl_shards *shards,
     int changed = 0;
 
     for (enum kvctl_common kind = first; kind <= last; kind++) {
-        const int result = compare(shards, from, to, kind, true);
+        int result = compare(shards, from, to, kind, true);
 
+        changed |= result > 0;
+        /* A copy of history-bytes may have changed short-history. */
+        if (result > 0 && kind == KVCTL_COMMON_SETTINGS) {
+            result = compare(shards, from, to, kind, true);
+        }
         if (result < 0) {
             return result;
         }
-        changed |= result;
         if (kind == KVCTL_COMMON_USERS && link->is_anonymous && !shards->links[from].is_anonymous) {
             link->is_anonymous = false;
             link->is_stale = true;

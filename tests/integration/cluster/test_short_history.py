@@ -130,6 +130,27 @@ def test_slots_move_beside_churn(tmp_path):
         assert shards[2].leader().ask_status().keys >= 5000
 
 
+def test_a_chosen_size_says_that_it_ends_short_history(node):
+    assert "short-history 1" in node.kvctl("config", "set", "history-bytes", "1GiB").stderr
+    run(node.endpoint(), "config", "set", "short-history", "1")
+    assert node.kvctl("config", "set", "history-bytes", "2GiB").stderr == ""
+
+
+def test_shards_agree_on_short_history(tmp_path):
+    def mode(number):
+        reply = shards[number].must(config_get=kv.ConfigGet(name="short-history"))
+        return reply.config_get.entry.value
+
+    with Shards(tmp_path, 2) as shards:
+        # Another data limit gives another history-bytes, which shard 2 then gets as chosen.
+        shards[1].must(config_set=kv.ConfigSet(name="data-limit", value=80000 * MIB))
+        ok(shards, "shard", "sync")
+        assert mode(1) == mode(2) == 2
+        shards[1].must(config_set=kv.ConfigSet(name="short-history", value=0))
+        ok(shards, "shard", "sync")
+        assert mode(2) == 0
+
+
 @pytest.mark.parametrize("release", released_build.WANTED, ids=released.name_of)
 def test_an_upgraded_cluster_keeps_one_history_until_it_is_told(release, tmp_path):
     released_build.build_once(release)

@@ -41,7 +41,8 @@ def test_a_deployment_gets_its_pods_after_the_cutover(tmp_path):
                 staying.enter_context(plane.controller_manager())
                 space = Namespace(plane, "shop")
                 before = deploy(space, "before")
-            assert move(*source)[1] == ""
+            advice, = move(*source)[1].splitlines()
+            assert "kvctl protect" in advice
         with plane.api_server(store.endpoints()):
             deploy(space, "after")
             assert pods_of(space, "before") == before
