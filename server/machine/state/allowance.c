@@ -116,10 +116,20 @@ static uint64_t full_allowance(const struct kv_machine *machine)
                       kv_min_u64(machine->granted_bytes, most));
 }
 
+/* Returns the part of memory-room that writes may borrow. A node below 1 GiB gives its store more
+ * than seven eighths of its memory less 192 MiB (common/budget.c). That part is only for data:
+ * while it is unused, long reads need it. */
+static uint64_t lendable(uint64_t room)
+{
+    const uint64_t rising = kv_min_u64(less(room, 48 * KV_MIB) / 3 * 2, room / 8 + 52 * KV_MIB);
+
+    return room - kv_min_u64(rising, less(704 * KV_MIB, room) / 11 * 3);
+}
+
 uint64_t kv_allowance_loan(const struct kv_machine *machine)
 {
     const struct kv_store *store = &machine->store;
-    const uint64_t room = machine->settings.memory_room_bytes;
+    const uint64_t room = lendable(machine->settings.memory_room_bytes);
     const uint64_t own = kv_allowance_bytes(&machine->settings);
     uint64_t used, reserved;
 
