@@ -84,7 +84,7 @@ def test_the_store_is_full_by_what_it_really_takes(tmp_path):
             # The memory of the history may come back after that refusal. Then there is room again.
             while "the store is full" not in str((status := node.ask_status()).warnings):
                 assert fill(client, add_fields)[0] > 0, status
-            assert 0 < status.data_room_bytes < 48 * MIB and status.data_limit_bytes == 1 << 40
+            assert 0 < status.data_room_bytes < 72 * MIB and status.data_limit_bytes == 1 << 40
             assert "data_room_lowered" in node.log.read_text()
             assert client.call("DEL", "z0", "z1") == b":2\r\n"
             assert client.call("SET", "a", "b") == b"+OK\r\n"

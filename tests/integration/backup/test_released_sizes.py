@@ -63,6 +63,8 @@ def test_a_range_of_a_release_lists_them(kvctl, redis, node):
 
 
 def test_a_watch_of_a_release_gets_their_changes(kvctl, redis, node, tmp_path):
+    # The second watch reads more than the short history keeps.
+    assert node.call(config_set=kv.ConfigSet(name="short-history", value=0)).code == kv.OK
     # The largest event: a short change, then the largest pair that keeps its old element.
     short, long = "s" * (63 << 10), OLD[256 << 10 :]
     changes = [

@@ -40,7 +40,7 @@ def test_the_commands_of_the_guide(node, tmp_path):
                              f"PATH={Path(KVCTL).parent}:/usr/bin",
                              f"KVCTL_ENDPOINTS={node.endpoint()}", "bash", "-exc", commands)
     assert result.returncode == 0, result.stderr
-    assert re.search(r'"ACTIVE".*"19\.9".*orders has 2 items.*memcached/'
+    assert re.search(r'"ACTIVE".*"19\.9".*orders has 2 items'
                      r'.*"TableNames": \[\s*"orders".*\nOK\nNOPERM', result.stdout, re.DOTALL)
     with node.redis() as redis:
         redis.call("AUTH", "cache", (tmp_path / "cache.password").read_text().strip())

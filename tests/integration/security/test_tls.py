@@ -655,9 +655,11 @@ def test_tls_silent(tmp_path, ports, n, sizes, max_connections):
         assert metrics(rig.node, rig.context)["kvd_tls_handshakes"] <= min(
             1024, max_connections // 2
         )
-        assert (
-            "too many connections have not begun or finished a handshake"
-            in rig.node.log.read_text()
+        # The clients above may overtake silent ones that wait at another thread's listener.
+        wait_until(
+            lambda: "too many connections have not begun or finished a handshake"
+            in rig.node.log.read_text(),
+            "a silent connection is dropped",
         )
         for connection in silent:
             connection.close()
