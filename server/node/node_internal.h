@@ -521,6 +521,8 @@ bool kv_node_propose_requests(struct kv_node *node,
 bool kv_node_memory_turn(struct kv_node *node);
 /* A part of it (node_packing.c). True: the next turn has more to do. */
 bool kv_node_packing_turn(struct kv_node *node);
+/* Returns the memory that the store should stay within: its share at most. */
+uint64_t kv_node_store_target(const struct kv_node *node);
 /* Returns the weight that fills the store's share of this node's memory; 0: that has no limit. */
 uint64_t kv_node_memory_room(const struct kv_node *node);
 /* The leader logs how much data its memory holds. */

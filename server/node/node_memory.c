@@ -40,6 +40,10 @@ enum { PIN_ROOM_MS = 60000 };
 enum { UNPACKED_MS = 10000 };
 /* A write under a view may copy a leaf. At this pace a snapshot ends before most are copied. */
 enum { SLOWED_ELEMENT_NS = 50000, SLOWED_NS_MAX = 100000000 };
+/* Views may keep this part of the store's target without slowing writes. */
+enum { TARGET_PIN_SHARE = 64 };
+/* Beyond the store's share the next step is to end the views, and to evict for their room. */
+enum { SLOWED_FURTHER = 4 };
 
 /* Views may keep so much beyond the store's share. */
 static uint64_t pin_bytes_spared(void)
@@ -66,14 +70,30 @@ bool kv_node_must_end_views(const struct kv_node *node)
            (kv_budget_free() < write_bytes && views_exceed_share(node, write_bytes));
 }
 
+/* Tells whether views take the store beyond the memory that data-limit suggests. */
+static bool views_exceed_target(const struct kv_node *node)
+{
+    const uint64_t target = kv_node_store_target(node);
+    struct kv_machine_memory memory;
+
+    kv_machine_memory_get(node->machine, &memory);
+    return memory.bytes > target &&
+           memory.pinned_bytes + node->memory.unpacked_bytes > target / TARGET_PIN_SHARE;
+}
+
 void kv_node_slow_for_views(struct kv_node *node, uint64_t elements)
 {
-    if (node->n_views > 0 && views_exceed_share(node, 0)) {
-        const uint64_t now_ns = kv_node_now_ns(node);
-        const uint64_t until_ns =
-            kv_max_u64(node->memory.slowed_until_ns, now_ns) + elements * SLOWED_ELEMENT_NS;
+    const uint64_t factor = node->n_views == 0            ? 0
+                            : views_exceed_share(node, 0) ? SLOWED_FURTHER
+                            : views_exceed_target(node)   ? 1
+                                                          : 0;
 
-        node->memory.slowed_until_ns = kv_min_u64(until_ns, now_ns + SLOWED_NS_MAX);
+    if (factor > 0) {
+        const uint64_t now_ns = kv_node_now_ns(node);
+        const uint64_t until_ns = kv_max_u64(node->memory.slowed_until_ns, now_ns) +
+                                  factor * elements * SLOWED_ELEMENT_NS;
+
+        node->memory.slowed_until_ns = kv_min_u64(until_ns, now_ns + factor * SLOWED_NS_MAX);
     }
 }
 

@@ -11,18 +11,18 @@ enum {
     BUSY_STEP_MS = 40,     /* between two steps under load */
     CHANGE_WORK_MAX = 512, /* what a change pays from three quarters of the target on */
     TARGET_BYTES_MIN = 32 * KV_MIB, /* less is not worth the work */
+    OWED_CHANGES_MAX = 1 << 21,
     HEAT_HALVED_MS = 5000,
     HOT_BYTES = 256, /* a store with less for each recent change would unpack what a step packs */
 };
 
-/* Returns the memory that the store should stay within. Operators size a host by data-limit, and
- * loose records take several times their weight. */
-static uint64_t target_bytes(const struct kv_node *node)
+/* Operators size a host by data-limit, and loose records take several times their weight. */
+uint64_t kv_node_store_target(const struct kv_node *node)
 {
     const uint64_t limit = kv_machine_settings_of(node->machine)->data_bytes;
     const uint64_t share = kv_budget_store_share();
 
-    return limit == 0 ? share : kv_min_u64(share, kv_max_u64(limit + limit / 4, TARGET_BYTES_MIN));
+    return limit == 0 ? share : kv_min_u64(share, kv_max_u64(limit + limit / 8, TARGET_BYTES_MIN));
 }
 
 /* Packing keeps up with the changes at about half of the target. A later start would leave so many
@@ -43,27 +43,41 @@ static bool is_hot(struct kv_node_packing *packing, uint64_t bytes, uint64_t now
     return packing->heat > bytes / HOT_BYTES;
 }
 
+/* Returns how many changes this turn pays for, at so much work for each. Nothing is packed under a
+ * view, so the changes of that time are paid for after it. */
+static uint64_t take_changes(struct kv_node *node, uint64_t work_each)
+{
+    const uint64_t changes = kv_machine_changes(node->machine);
+    /* A snapshot brings another machine. */
+    const uint64_t owed = kv_min_u64(changes - node->packing.changes, OWED_CHANGES_MAX);
+    const uint64_t paid = node->n_views > 0 ? 0
+                          : work_each > 0   ? kv_min_u64(owed, TURN_WORK_MAX / work_each)
+                                            : owed;
+
+    node->packing.changes = changes - (owed - paid);
+    node->packing.heat += paid;
+    return paid;
+}
+
 bool kv_node_packing_turn(struct kv_node *node)
 {
     struct kv_node_packing *packing = &node->packing;
-    const uint64_t changes = kv_machine_changes(node->machine);
-    /* A snapshot brings another machine. */
-    const uint64_t n_new = kv_min_u64(changes - packing->changes, KV_WORK_ELEMENTS_DEFAULT);
     struct kv_machine_memory memory;
-    uint64_t now_ms, work;
+    uint64_t now_ms, n_new, work;
 
-    packing->changes = changes;
-    packing->heat += n_new;
     if (!kv_machine_pack(node->machine, 0)) {
+        (void)take_changes(node, 0);
         packing->wake_ms = 0;
         return false;
     }
+    kv_machine_memory_get(node->machine, &memory);
+    work = work_per_change(memory.bytes, kv_node_store_target(node));
+    n_new = take_changes(node, work);
+    work *= n_new;
     now_ms = kv_node_now_ns(node) / 1000000;
     if (n_new > 0 || node->n_ops > 0 || packing->wake_ms == 0) {
         packing->quiet_ms = now_ms + QUIET_MS;
     }
-    kv_machine_memory_get(node->machine, &memory);
-    work = kv_min_u64(n_new * work_per_change(memory.bytes, target_bytes(node)), TURN_WORK_MAX);
     if (now_ms >= packing->quiet_ms || now_ms >= packing->step_ms) {
         packing->step_ms = now_ms + BUSY_STEP_MS;
         work += now_ms < packing->quiet_ms && is_hot(packing, memory.bytes, now_ms) ? 0 : STEP_WORK;
