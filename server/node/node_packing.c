@@ -22,7 +22,7 @@ uint64_t kv_node_store_target(const struct kv_node *node)
     const uint64_t limit = kv_machine_settings_of(node->machine)->data_bytes;
     const uint64_t share = kv_budget_store_share();
 
-    return limit == 0 ? share : kv_min_u64(share, kv_max_u64(limit + limit / 8, TARGET_BYTES_MIN));
+    return limit == 0 ? share : kv_min_u64(share, kv_max_u64(limit, TARGET_BYTES_MIN));
 }
 
 /* Packing keeps up with the changes at about half of the target. A later start would leave so many
