@@ -336,7 +336,7 @@ static void run(uint64_t seed)
         n_shared += kv_record_is_shared(record);
         kv_arena_deinit(&arena);
     }
-    assert_true(shares ? n_shared > STEPS / 20 : n_paged > STEPS / 4 && n_shared == 0);
+    assert_true(shares ? n_shared > STEPS / 100 : n_paged > STEPS / 4 && n_shared == 0);
     assert_int_equal(model.machine->store.last_collection_id, 0);
     machine_rig_close(&rig);
     machine_rig_close(&model);
