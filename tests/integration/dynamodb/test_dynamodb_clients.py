@@ -52,6 +52,9 @@ def test_the_commands_of_the_guide(node, tmp_path):
     assert orders.get(customer="bob", id=2) == exported
     with node.redis() as redis:
         assert redis.call("FLUSHALL") == b"+OK\r\n"
+        assert orders.get(customer="bob", id=2) == exported
+        assert node.call(protect=kv.Protect(prefix=b"dynamodb/", remove=True)).code == kv.OK
+        assert redis.call("FLUSHALL") == b"+OK\r\n"
     orders.refuses("ResourceNotFoundException", "Scan")
 
 
