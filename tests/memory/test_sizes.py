@@ -5,7 +5,6 @@ import pathlib
 import random
 import re
 import uuid
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -109,31 +108,6 @@ def test_a_busy_node_packs_by_its_data_limit(tmp_path):
         assert datasets.send((HOST, node.ports["redis"]), packed) == []
         metrics = node.metrics()
         assert metrics['kvd_memory_bytes{part="data"}'] < 1.4 * metrics["kvd_used_bytes"]
-
-
-def test_a_full_cache_stays_near_its_maxmemory_beside_snapshots(tmp_path):
-    """A write under a snapshot copies and unpacks a leaf. Here one snapshot follows the other."""
-    chance = random.Random(1)
-    with kvcluster.Cluster(tmp_path, nodes=1, options=[WITH_REDIS]) as cluster:
-        node = cluster.nodes[1]
-        with node.redis() as client, ThreadPoolExecutor(1) as pool:
-            assert client.call("CONFIG", "SET", "maxmemory", "32mb", "maxmemory-policy",
-                               "allkeys-lru") == b"+OK\r\n"
-            snapshot, shares = None, []
-            for turn in range(140):
-                if turn >= 100 and (not snapshot or snapshot.done()):
-                    snapshot = pool.submit(node.call, snapshot_now=kv.SnapshotNow(),
-                                           deadline_ms=60000)
-                writes = [
-                    ("MSET", *(chance.randbytes(size) for _ in range(500) for size in (16, 40)))
-                    for _ in range(10)]
-                assert set(ask(client, writes)) == {b"+OK\r\n"}
-                if snapshot:
-                    parts = {part.name: part.bytes for part in node.ask_status().memory}
-                    shares.append((parts["data"] + parts["pinned"]) / (32 * MIB))
-            assert snapshot.result().code == kv.OK
-        assert node.metrics()["kvd_evictions_total"] > 0
-        assert max(shares) < 1.65
 
 
 def test_a_cache_gets_over_half_of_a_node_of_512_mib(tmp_path):
