@@ -40,7 +40,7 @@ static void find_denied(const struct kv_redis_host *host,
     for (size_t row = 0; (command = kv_redis_command_at(row)); row++) {
         /* The row of a container stands for its HELP. */
         if (command->needs == KV_REDIS_NEEDS_NOTHING ||
-            (user->name && command->translate == kv_redis_translate_container)) {
+            (user->name && kv_redis_has_parts(command))) {
             kv_redis_rows_set(ret_denied, row, false);
         } else if (!has_role_for(user, command)) {
             kv_redis_rows_set(ret_denied, row, true);
@@ -88,7 +88,7 @@ static void write_denied(const struct kv_redis_call *call, struct kv_redis_out *
 {
     const struct kv_redis_client *client = call->client;
     const char *prefix =
-        call->command->translate == kv_redis_translate_exec ? KV_REDIS_EXEC_ABORT : "";
+        kv_redis_has_trait(call->command, KV_REDIS_RUNS_QUEUE) ? KV_REDIS_EXEC_ABORT : "";
 
     if (client->is_stranger) {
         kv_redis_write_error(out, "%s" KV_REDIS_NOAUTH, prefix);
@@ -132,7 +132,7 @@ bool kv_redis_admit(struct kv_redis_call *call)
     }
     call->is_denied = true;
     write_denied(call, call->out);
-    if (call->command->translate == kv_redis_translate_exec) {
+    if (kv_redis_has_trait(call->command, KV_REDIS_RUNS_QUEUE)) {
         kv_redis_forget(client);
     }
     return false;
@@ -171,7 +171,7 @@ static bool find_lack(const struct kv_redis_call *call, struct kv_need *ret_need
     }
     if (call->request) {
         found = kv_command_needs(call->request, look_at, &search);
-    } else if (call->command->translate == kv_redis_translate_subscribe) {
+    } else if (kv_redis_has_trait(call->command, KV_REDIS_CHANGES_TOPICS)) {
         for (uint32_t i = 1; i < call->n_words && !found; i++) {
             const struct kv_need need = kv_need_of_topic(call->words[i], call->is_pattern);
 
@@ -240,9 +240,9 @@ void kv_redis_write_refusal(const struct kv_redis_call *call,
                             const char *message,
                             struct kv_redis_out *out)
 {
-    if (call->command->translate == kv_redis_translate_exec) {
+    if (kv_redis_has_trait(call->command, KV_REDIS_RUNS_QUEUE)) {
         kv_redis_write_error(out, KV_REDIS_EXEC_ABORT "NOPERM %s", message);
-    } else if (call->command->translate == kv_redis_translate_publish) {
+    } else if (kv_redis_has_trait(call->command, KV_REDIS_PUBLISHES)) {
         kv_redis_write_error(out, NO_CHANNEL);
     } else if (call->command->keys != KV_REDIS_KEYS_NONE) {
         kv_redis_write_error(out, NO_KEY);
@@ -297,8 +297,8 @@ static void judge(struct kv_redis_call *tried, struct kv_redis_out *out)
         return;
     }
     /* Other rows act when they are translated. */
-    if (command->translate == kv_redis_translate_subscribe) {
-        tried->is_pattern = command->name[0] == 'p';
+    if (kv_redis_has_trait(command, KV_REDIS_CHANGES_TOPICS)) {
+        tried->is_pattern = kv_redis_is_variant(tried, KV_REDIS_PATTERNS);
     } else if (command->needs == KV_REDIS_NEEDS_GRANTS) {
         command->translate(tried);
     }

@@ -28,8 +28,6 @@ static inline void kv_redis_rows_set(struct kv_redis_rows *rows, size_t row, boo
 
 /* --- rules.c: categories, and rules such as "+@all -flushall" --- */
 
-/* Returns the name of a category, with its "@"; NULL: there are no more. */
-const char *kv_redis_category_at(size_t i);
 /* Returns the bit of a category, which is named without its "@"; 0: there is none. */
 uint32_t kv_redis_category_find(struct kv_slice name);
 uint32_t kv_redis_categories_of(const struct kv_redis_command *command);

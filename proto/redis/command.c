@@ -14,113 +14,12 @@
 /* Of the names in the table. */
 enum { NAME_BYTES_MAX = 40 };
 
-static const struct kv_redis_command table[] = {
-#define ROW(name_, arity_, group_, flags_, needs_, keys_, translate_, render_, otherwise_) \
-    {.name = (name_),                                                                      \
-     .group = (group_),                                                                    \
-     .flags = (flags_),                                                                    \
-     .arity = (arity_),                                                                    \
-     .needs = KV_REDIS_NEEDS_##needs_,                                                     \
-     .keys = KV_REDIS_KEYS_##keys_,                                                        \
-     .otherwise = KV_REDIS_##otherwise_,                                                   \
-     .translate = kv_redis_translate_##translate_,                                         \
-     .render = kv_redis_render_##render_},
-    KV_REDIS_COMMAND_MAP(ROW)
-#undef ROW
-};
-
-static uint8_t small_letter(uint8_t c)
-{
-    return c >= 'A' && c <= 'Z' ? c | 0x20 : c;
-}
-
-/* As strcmp() of the word in small letters. */
-static int compare(struct kv_slice word, const char *name)
-{
-    for (size_t i = 0; i < word.size; i++) {
-        const int difference = small_letter(word.data[i]) - (uint8_t)name[i];
-
-        if (name[i] == '\0') {
-            return 1;
-        }
-        if (difference != 0) {
-            return difference;
-        }
-    }
-    return name[word.size] == '\0' ? 0 : -1;
-}
-
-const struct kv_redis_command *kv_redis_command_find(struct kv_slice name)
-{
-    size_t from = 0;
-    size_t to = sizeof table / sizeof table[0];
-
-    while (from < to) {
-        const size_t middle = (from + to) / 2;
-        const int order = compare(name, table[middle].name);
-
-        if (order == 0) {
-            return &table[middle];
-        }
-        if (order < 0) {
-            to = middle;
-        } else {
-            from = middle + 1;
-        }
-    }
-    return NULL;
-}
-
-bool kv_redis_has_flag(const struct kv_redis_command *command, const char *flag)
-{
-    const size_t size = strlen(flag);
-
-    for (const char *p = command->flags; (p = strstr(p, flag)); p += size) {
-        if ((p == command->flags || p[-1] == ' ') && (p[size] == ' ' || p[size] == '\0')) {
-            return true;
-        }
-    }
-    return false;
-}
-
-uint32_t kv_redis_command_since(const struct kv_redis_command *command)
-{
-    static const char *const names[] = {KV_REDIS_ROWS_SINCE_11};
-
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        if (strcmp(command->name, names[i]) == 0) {
-            return 11;
-        }
-    }
-    return 0;
-}
-
 static const struct kv_redis_command *find_known(const struct kv_redis_call *call,
                                                  struct kv_slice name)
 {
     const struct kv_redis_command *command = kv_redis_command_find(name);
 
-    return command && kv_redis_is_released(call) && kv_redis_command_since(command) > 0 ? NULL
-                                                                                        : command;
-}
-
-const struct kv_redis_command *kv_redis_command_at(size_t row)
-{
-    return row < sizeof table / sizeof table[0] ? &table[row] : NULL;
-}
-
-size_t kv_redis_command_row(const struct kv_redis_command *command)
-{
-    return (size_t)(command - table);
-}
-_Static_assert(sizeof table / sizeof table[0] <= KV_REDIS_COMMANDS_MAX, "each row is counted");
-
-bool kv_redis_is_part_of(const struct kv_redis_command *part,
-                         const struct kv_redis_command *command)
-{
-    const size_t size = strlen(command->name);
-
-    return strncmp(part->name, command->name, size) == 0 && part->name[size] == '|';
+    return command && kv_redis_is_before(call, command->since) ? NULL : command;
 }
 
 /* ---------------------------------------------------------------- for translate */
@@ -242,7 +141,8 @@ kv_redis_key_in(struct kv_redis_call *call, uint8_t database, struct kv_slice na
 ProtobufCBinaryData kv_redis_key_at(struct kv_redis_call *call, uint8_t database, uint32_t word)
 {
     const struct kv_slice name = call->words[word];
-    const bool is_empty = name.size == 0 && database == 0 && !kv_redis_is_released(call);
+    const bool is_empty =
+        name.size == 0 && database == 0 && !kv_redis_is_before(call, KV_REDIS_8_VERSION);
 
     return kv_redis_key_in(call, database, is_empty ? kv_slice_str(KV_EMPTY_KEY) : name);
 }
@@ -251,7 +151,8 @@ struct kv_slice kv_redis_name_of(const struct kv_redis_call *call, ProtobufCBina
 {
     const size_t before = call->database == 0 ? 0 : KV_DATABASE_BYTES;
 
-    if (kv_keyspace_is_empty_key(kv_slice_of_proto(key)) && !kv_redis_is_released(call)) {
+    if (kv_keyspace_is_empty_key(kv_slice_of_proto(key)) &&
+        !kv_redis_is_before(call, KV_REDIS_8_VERSION)) {
         return kv_slice_of(key.data, 0);
     }
     return kv_slice_of(key.data + before, key.len - before);
@@ -326,11 +227,6 @@ kv_redis_keys(struct kv_redis_call *call, uint32_t first, uint32_t step, size_t 
     }
     *ret_n = n;
     return keys;
-}
-
-bool kv_redis_word_is(struct kv_slice word, const char *name)
-{
-    return compare(word, name) == 0;
 }
 
 bool kv_redis_integer(struct kv_redis_call *call, uint32_t word, int64_t *ret_value)
@@ -460,7 +356,7 @@ bool kv_redis_find_row(struct kv_redis_call *call)
     struct kv_redis_client *client = call->client;
     const struct kv_redis_command *last = atomic_load_explicit(&client->last, memory_order_relaxed);
 
-    if (!last || compare(call->words[0], last->name) != 0) {
+    if (!last || !kv_redis_word_is(call->words[0], last->name)) {
         const struct kv_redis_command *command = find_known(call, call->words[0]);
 
         if (!command || strchr(command->name, '|')) {
@@ -475,8 +371,7 @@ bool kv_redis_find_row(struct kv_redis_call *call)
         last = command;
     }
     call->command = last;
-    return check_arity(call) &&
-           (call->command->translate != kv_redis_translate_container || find_part(call));
+    return check_arity(call) && (!kv_redis_has_parts(call->command) || find_part(call));
 }
 
 /* By the first word, so that a command with a wrong subcommand or too few words counts, too. */
@@ -568,21 +463,22 @@ void kv_redis_translate_more(struct kv_redis_call *call, struct kv_redis_out *ou
 
 /* ---------------------------------------------------------------- from a reply to bytes */
 
-#define WRONG_TYPE "WRONGTYPE Operation against a key holding the wrong kind of value"
+#define NO_SCORE "ERR One or more scores can't be converted into double"
+#define NOT_FINITE "ERR increment would produce NaN or Infinity"
 
 /* What redis says to a code. Clients tell errors apart by the first word. */
 static const struct {
     Kv__Code code;
-    const char *command; /* a part of its name */
+    const char *command; /* its name; "": any */
     const char *text;
 } errors[] = {
-    {KV__CODE__WRONG_TYPE, "xdelex", WRONG_TYPE},
     {KV__CODE__WRONG_TYPE, "delex", "ERR Key should be of string type if conditions are specified"},
-    {KV__CODE__WRONG_TYPE, "", WRONG_TYPE},
+    {KV__CODE__WRONG_TYPE, "", "WRONGTYPE Operation against a key holding the wrong kind of value"},
     {KV__CODE__NOT_A_NUMBER, "hincrbyfloat", "ERR hash value is not a float"},
     {KV__CODE__NOT_A_NUMBER, "hincrby", "ERR hash value is not an integer"},
-    {KV__CODE__NOT_A_NUMBER, "sort", "ERR One or more scores can't be converted into double"},
-    {KV__CODE__NOT_A_NUMBER, "float", "ERR value is not a valid float"},
+    {KV__CODE__NOT_A_NUMBER, "sort", NO_SCORE},
+    {KV__CODE__NOT_A_NUMBER, "sort_ro", NO_SCORE},
+    {KV__CODE__NOT_A_NUMBER, "incrbyfloat", "ERR value is not a valid float"},
     {KV__CODE__NOT_A_NUMBER, "", "ERR value is not an integer or out of range"},
     {KV__CODE__CONDITION_FAILED,
      "xadd",
@@ -593,7 +489,8 @@ static const struct {
     {KV__CODE__OVERFLOW,
      "xadd",
      "ERR The stream has exhausted the last possible ID, unable to add more items"},
-    {KV__CODE__OVERFLOW, "float", "ERR increment would produce NaN or Infinity"},
+    {KV__CODE__OVERFLOW, "incrbyfloat", NOT_FINITE},
+    {KV__CODE__OVERFLOW, "hincrbyfloat", NOT_FINITE},
     {KV__CODE__OVERFLOW, "", "ERR increment or decrement would overflow"},
     {KV__CODE__NOT_LEADER, "failover", "ERR FAILOVER is not valid when server is a replica."},
     {KV__CODE__NOT_FOUND, "failover", "ERR FAILOVER requires connected replicas."},
@@ -636,7 +533,8 @@ void kv_redis_write_failure(const struct kv_redis_call *call,
         return;
     }
     for (size_t i = 0; i < sizeof errors / sizeof errors[0]; i++) {
-        if (errors[i].code == reply->code && strstr(call->command->name, errors[i].command)) {
+        if (errors[i].code == reply->code &&
+            (errors[i].command[0] == '\0' || strcmp(call->command->name, errors[i].command) == 0)) {
             kv_redis_write_error(out, "%s", errors[i].text);
             return;
         }
@@ -697,12 +595,12 @@ static bool tells_of_data(const struct kv_redis_call *call, const Kv__Reply *rep
 {
     const Kv__Code code = reply->code;
 
-    if (call->command->render == kv_redis_render_bgsave) {
+    if (kv_redis_has_trait(call->command, KV_REDIS_IN_BACKGROUND)) {
         return code == KV__CODE__DEADLINE;
     }
     /* What the node says has a hint: the element may have been taken. */
     if (code == KV__CODE__DEADLINE && !reply->hint) {
-        return strstr(call->command->flags, "blocking") != NULL;
+        return kv_redis_has_flag(call->command, KV_REDIS_FLAG_BLOCKING);
     }
     return code == KV__CODE__NOT_FOUND || code == KV__CODE__EXISTS ||
            code == KV__CODE__CONDITION_FAILED ||
@@ -715,7 +613,7 @@ void kv_redis_render(const struct kv_redis_call *call,
 {
     const bool is_otherwise = tells_of_data(call, reply);
 
-    out->is_released = kv_redis_is_released(call);
+    out->is_before_redis_8 = kv_redis_is_before(call, KV_REDIS_8_VERSION);
     if (call->group) {
         kv_redis_render_group(call->group, reply, out);
     } else if (call->flush && call->request && !kv_redis_plan_piece(call, reply)) {

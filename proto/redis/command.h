@@ -1,5 +1,4 @@
-/* What the files of the commands share: a row of the table, and how `translate` and `render` are
- * written.
+/* What the files of the commands share: how `translate` and `render` are written.
  *
  * A translate function looks at call->words and either asks the store (kv_redis_ask) or writes the
  * answer to call->out, also an error. What redis checks before it looks at the key is checked here,
@@ -10,85 +9,27 @@
 #include "common/fiber.h"
 #include "proto/bytes.h"
 #include "proto/redis/host.h"
-#include "proto/redis/redis.h"
+#include "proto/redis/row.h"
 #include "proto/redis/table.h"
 
 #define KV_REDIS_OOM "OOM command not allowed when used memory > 'maxmemory'."
 #define KV_REDIS_EXEC_ABORT "EXECABORT Transaction discarded because of: "
 
-/* Which words are keys. */
-enum kv_redis_keys {
-    KV_REDIS_KEYS_NONE,
-    KV_REDIS_KEYS_ONE,             /* the first, behind the name or its second part */
-    KV_REDIS_KEYS_TWO,             /* the first and the second */
-    KV_REDIS_KEYS_ALL,             /* from the first to the last */
-    KV_REDIS_KEYS_FROM_SECOND,     /* from the second to the last */
-    KV_REDIS_KEYS_PAIRS,           /* every other one, from the first on */
-    KV_REDIS_KEYS_BEFORE_LAST,     /* all but the last */
-    KV_REDIS_KEYS_ONE_AND_STORE,   /* the first, and the one after the last STORE or STOREDIST */
-    KV_REDIS_KEYS_COUNTED,         /* the first is their number */
-    KV_REDIS_KEYS_COUNTED_PAIRS,   /* the same, and a value follows each key */
-    KV_REDIS_KEYS_COUNTED_SECOND,  /* the second is their number */
-    KV_REDIS_KEYS_ONE_AND_COUNTED, /* the first, and those behind their number, the second */
-    KV_REDIS_KEYS_STREAMS,         /* the first half of the words after STREAMS */
-};
-
-/* What a user needs for a command, beside the user's own rules (rules.c). */
-enum kv_redis_needs {
-    KV_REDIS_NEEDS_NOTHING, /* not even a login; no rule takes the command away */
-    KV_REDIS_NEEDS_LOGIN,   /* the answer tells nothing of keys or of other clients */
-    KV_REDIS_NEEDS_GRANTS,  /* a login, and the rights that the machine checks for its request */
-    KV_REDIS_NEEDS_OPERATE, /* it shows or changes other clients, or the node */
-    KV_REDIS_NEEDS_ROOT,    /* it shows or changes users, or shows the words of other clients */
-};
-
-/* The answer to NOT_FOUND, EXISTS and CONDITION_FAILED, the codes that tell of the data; of
- * commands that wait also to DEADLINE, when the machine has waited for as long as it should. */
-enum kv_redis_otherwise {
-    KV_REDIS_ERROR, /* the one of the code */
-    KV_REDIS_NIL,
-    KV_REDIS_NIL_ARRAY,
-    KV_REDIS_ZERO,
-    KV_REDIS_MINUS_TWO,
-    KV_REDIS_NO_SUCH_KEY,
-    KV_REDIS_NO_SUCH_INDEX, /* OUT_OF_BOUNDS tells of the data, too */
-    KV_REDIS_RENDER,        /* `render` is called for them, too */
-};
-
-struct kv_redis_command {
-    const char *name;
-    const char *group;
-    const char *flags;
-    int arity;
-    enum kv_redis_needs needs;
-    enum kv_redis_keys keys;
-    enum kv_redis_otherwise otherwise;
-    void (*translate)(struct kv_redis_call *call);
-    void (*render)(const struct kv_redis_call *call,
-                   const Kv__Reply *reply,
-                   struct kv_redis_out *out);
-};
-
-#define KV_REDIS_DECLARE(name, arity, group, flags, needs, keys, translate, render, otherwise) \
-    void kv_redis_translate_##translate(struct kv_redis_call *call);                           \
-    void kv_redis_render_##render(                                                             \
+#define KV_REDIS_DECLARE(name, arity, group, flags, needs, keys, translate, render, ...) \
+    void kv_redis_translate_##translate(struct kv_redis_call *call);                     \
+    void kv_redis_render_##render(                                                       \
         const struct kv_redis_call *call, const Kv__Reply *reply, struct kv_redis_out *out);
 KV_REDIS_COMMAND_MAP(KV_REDIS_DECLARE)
 #undef KV_REDIS_DECLARE
 
-/* NULL: there is no such command. In either case of its letters. */
-const struct kv_redis_command *kv_redis_command_find(struct kv_slice name);
+/* Of the machine: scripts get the commands and the answers of Redis 8. */
+enum { KV_REDIS_8_VERSION = 11 };
 
-bool kv_redis_has_flag(const struct kv_redis_command *command, const char *flag);
-
-/* Returns the machine version from which scripts know the row; 0: all versions. */
-uint32_t kv_redis_command_since(const struct kv_redis_command *command);
-
-/* Tells whether the call must answer as release 0.10.0 does: a script makes it, and nodes of that
- * release may run the same script. */
-static inline bool kv_redis_is_released(const struct kv_redis_call *call)
+/* Tells whether a script makes the call while the machine is older than this version. Nodes of an
+ * earlier release may then run the same script, and the call must answer as it does there. */
+static inline bool kv_redis_is_before(const struct kv_redis_call *call, uint32_t version)
 {
-    return call->host->is_of_machine && call->version < 11;
+    return call->host->is_of_machine && call->version < version;
 }
 
 /* Tells whether the node is a part of a Redis Cluster for its clients: from the trial of shards on.
@@ -103,18 +44,8 @@ static inline const char *kv_redis_mode_name(const struct kv_redis_call *call)
     return kv_redis_is_sharded(call) ? "cluster" : "standalone";
 }
 
-/* Rows in the order of their names; NULL: there are no more. */
-const struct kv_redis_command *kv_redis_command_at(size_t row);
-size_t kv_redis_command_row(const struct kv_redis_command *command);
-
-/* Whether `part` is one of the command's: client|id of client. */
-bool kv_redis_is_part_of(const struct kv_redis_command *part,
-                         const struct kv_redis_command *command);
 /* Sets call->command from the words, and checks their number. False: it is answered. */
 bool kv_redis_find_row(struct kv_redis_call *call) KV_MUST_CHECK;
-
-/* Of a command that is a group of others: "client info" has the row "client|info". */
-void kv_redis_translate_container(struct kv_redis_call *call);
 
 /* Answers "client help" and its like. */
 void kv_redis_write_help(const struct kv_redis_command *command, struct kv_redis_out *out);
@@ -143,11 +74,11 @@ static inline uint32_t kv_redis_key_word(const struct kv_redis_key_words *keys, 
 }
 
 /* --- key_flags.c --- */
-/* Returns what a command does to its first key, or to the others, in the words of COMMAND
- * GETKEYSANDFLAGS. The command is at word 2 of the call. */
-const char *kv_redis_key_flags(const struct kv_redis_call *call,
-                               const struct kv_redis_command *command,
-                               bool is_first);
+/* Returns the key flags of a command for its first key, or for the others. The command is at word 2
+ * of the call. */
+uint32_t kv_redis_key_flags(const struct kv_redis_call *call,
+                            const struct kv_redis_command *command,
+                            bool is_first);
 
 /* --- monitor.c --- */
 void kv_redis_monitor_leave(struct kv_redis_client *client);
@@ -233,8 +164,7 @@ static inline ProtobufCBinaryData kv_redis_bytes(const struct kv_redis_call *cal
     kv_redis_step(call);
     return kv_proto_of_slice(call->words[word]);
 }
-/* Whether the word is this one, in either case; `name` is in small letters. */
-bool kv_redis_word_is(struct kv_slice word, const char *name);
+/* As kv_redis_word_is(). */
 static inline bool kv_redis_is(const struct kv_redis_call *call, uint32_t word, const char *name)
 {
     kv_redis_step(call);

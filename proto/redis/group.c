@@ -6,14 +6,14 @@
 #include "proto/commands.h"
 #include "proto/group.h"
 
-#include <string.h>
-
 /* Whether translating it changes nothing of the connection, and a read is a small one. */
 static bool is_of_data(const struct kv_redis_command *command)
 {
-    return command && strcmp(command->group, "server") != 0 &&
-           (kv_redis_has_flag(command, "write") || command->render == kv_redis_render_eval ||
-            (kv_redis_has_flag(command, "readonly") && kv_redis_has_flag(command, "fast")));
+    return command && !kv_redis_has_trait(command, KV_REDIS_RUNS_ALONE) &&
+           (kv_redis_has_flag(command, KV_REDIS_FLAG_WRITE) ||
+            kv_redis_has_trait(command, KV_REDIS_RUNS_SCRIPT) ||
+            (kv_redis_has_flag(command, KV_REDIS_FLAG_READONLY) &&
+             kv_redis_has_flag(command, KV_REDIS_FLAG_FAST)));
 }
 
 /* Within a transaction a pop would take an element before the clients that wait for it. */

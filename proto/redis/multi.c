@@ -63,22 +63,10 @@ static int queue_words(struct kv_redis_client *client, const struct kv_redis_cal
     return status;
 }
 
-static bool runs_at_once(const struct kv_redis_command *command)
-{
-    static const char *const names[] = {"exec", "discard", "multi", "watch", "quit", "reset"};
-
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        if (strcmp(command->name, names[i]) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* A password is not kept until EXEC. Without users AUTH and HELLO have none that counts. */
 static bool has_password(const struct kv_redis_call *call)
 {
-    return call->command->translate == kv_redis_translate_acl_setuser ||
+    return kv_redis_has_trait(call->command, KV_REDIS_HAS_PASSWORD) ||
            (call->client->users.exist && kv_redis_logs_in(call));
 }
 
@@ -91,11 +79,11 @@ bool kv_redis_queue(struct kv_redis_call *call)
 {
     struct kv_redis_client *client = call->client;
 
-    if (runs_at_once(call->command)) {
+    if (kv_redis_has_trait(call->command, KV_REDIS_RUNS_IN_MULTI)) {
         return false;
     }
-    if (strstr(call->command->flags, "no_multi") || has_password(call) ||
-        strstr(call->command->flags, "pubsub noscript")) {
+    if (kv_redis_has_flag(call->command, KV_REDIS_FLAG_NO_MULTI) || has_password(call) ||
+        kv_redis_has_trait(call->command, KV_REDIS_CHANGES_TOPICS)) {
         client->aborted = true;
         kv_redis_write_error(call->out, "ERR Command not allowed inside a transaction");
         return true;
@@ -104,7 +92,8 @@ bool kv_redis_queue(struct kv_redis_call *call)
         client->aborted = true;
         return true;
     }
-    client->adds_data = client->adds_data || kv_redis_has_flag(call->command, "denyoom");
+    client->adds_data =
+        client->adds_data || kv_redis_has_flag(call->command, KV_REDIS_FLAG_DENYOOM);
     if (lacks_space(call)) {
         client->aborted = true;
         kv_redis_write_error(call->out, KV_REDIS_OOM);
@@ -373,7 +362,7 @@ static void end_parts(struct kv_redis_call *exec)
 
         exec->is_long = exec->is_long || part->is_long;
         needs_store = needs_store || part->request;
-        n_messages += part->command && part->command->render == kv_redis_render_publish;
+        n_messages += part->command && kv_redis_has_trait(part->command, KV_REDIS_PUBLISHES);
     }
     exec->is_long = exec->is_long || rest->answer_bytes > KV_NET_RENDER_BYTES ||
                     n_messages > QUICK_MESSAGES_MAX;

@@ -42,7 +42,9 @@ bool kv_redis_parse_double(struct kv_slice word, double *ret_value)
 
 bool kv_redis_parse_score(const struct kv_redis_call *call, struct kv_slice word, double *ret_value)
 {
-    return parse(word, kv_redis_is_released(call) ? NUMBER_BYTES_MAX : SCORE_BYTES_MAX, ret_value);
+    return parse(word,
+                 kv_redis_is_before(call, KV_REDIS_8_VERSION) ? NUMBER_BYTES_MAX : SCORE_BYTES_MAX,
+                 ret_value);
 }
 
 size_t kv_redis_format_double(char text[KV_REDIS_DOUBLE_BYTES], double value)
@@ -77,7 +79,7 @@ size_t kv_redis_format_score(const struct kv_redis_out *out,
                              char text[KV_REDIS_DOUBLE_BYTES],
                              double value)
 {
-    if (!out->is_released && value != 0 && fabs(value) <= 0x1p62 &&
+    if (!out->is_before_redis_8 && value != 0 && fabs(value) <= 0x1p62 &&
         value == (double)(int64_t)value) {
         const size_t length = kv_int64_format((int64_t)value, text);
 

@@ -65,7 +65,7 @@ struct kv_redis_out {
     /* Of a script's call: the memory that its command has left. A call that needs more says so. */
     uint64_t room_bytes; /* 0: no bound */
     bool lacks_room;
-    bool is_released; /* see kv_redis_is_released() */
+    bool is_before_redis_8; /* see KV_REDIS_8_VERSION */
 };
 
 /* +text; neither text nor an error's may have a line's end. */

@@ -6,83 +6,58 @@
 #include <stdio.h>
 #include <string.h>
 
-/* A command is in a category by its group, by a flag, or by its name. kvd has no command of some
- * categories: rules may name them nevertheless. */
-static const struct category {
-    const char *name;
-    const char *group;
-    const char *flag;
-    const char *names; /* each between spaces */
-} categories[] = {
-    {"@keyspace", "generic", NULL, " dbsize flushall flushdb restore-asking swapdb "},
-    {"@read", NULL, "readonly", NULL},
-    {"@write", NULL, "write", NULL},
-    {"@set", "set", NULL, " sort sort_ro "},
-    {"@sortedset", "sorted-set", NULL, " sort sort_ro "},
-    {"@list", "list", NULL, " sort sort_ro "},
-    {"@hash", "hash", NULL, NULL},
-    {"@string", "string", NULL, NULL},
-    {"@bitmap", "bitmap", NULL, NULL},
-    {"@hyperloglog", "hyperloglog", NULL, NULL},
-    {"@geo", "geo", NULL, NULL},
-    {"@stream", "stream", NULL, NULL},
-    {"@pubsub", NULL, "pubsub", NULL},
-    {"@admin", NULL, "admin", " lastsave role "},
-    {"@fast", NULL, "fast", NULL},
-    {"@slow", NULL, NULL, NULL},
-    {"@blocking", NULL, "blocking", NULL},
-    {"@dangerous",
-     NULL,
-     "admin",
-     " flushall flushdb info keys lastsave migrate restore restore-asking role sort sort_ro "
-     "swapdb "},
-    {"@connection", "connection", NULL, " asking command readonly readwrite wait waitaof "},
-    {"@transaction", "transactions", NULL, NULL},
-    {"@scripting", "scripting", NULL, NULL},
-};
-enum { CATEGORIES = sizeof categories / sizeof categories[0] };
-_Static_assert(CATEGORIES <= 32, "a category has a bit");
+#define NAME(bit, name) name,
+static const char *const category_names[] = {KV_REDIS_CATEGORY_MAP(NAME)};
+#undef NAME
 
-const char *kv_redis_category_at(size_t i)
-{
-    return i < CATEGORIES ? categories[i].name : NULL;
-}
+/* The categories that follow from the group or from a flag of a command. */
+static const struct {
+    uint32_t categories;
+    const char *group;
+    enum kv_redis_flag flag;
+} implied[] = {
+    {KV_REDIS_AT_KEYSPACE, "generic", 0},
+    {KV_REDIS_AT_SET, "set", 0},
+    {KV_REDIS_AT_SORTEDSET, "sorted-set", 0},
+    {KV_REDIS_AT_LIST, "list", 0},
+    {KV_REDIS_AT_HASH, "hash", 0},
+    {KV_REDIS_AT_STRING, "string", 0},
+    {KV_REDIS_AT_BITMAP, "bitmap", 0},
+    {KV_REDIS_AT_HYPERLOGLOG, "hyperloglog", 0},
+    {KV_REDIS_AT_GEO, "geo", 0},
+    {KV_REDIS_AT_STREAM, "stream", 0},
+    {KV_REDIS_AT_CONNECTION, "connection", 0},
+    {KV_REDIS_AT_TRANSACTION, "transactions", 0},
+    {KV_REDIS_AT_SCRIPTING, "scripting", 0},
+    {KV_REDIS_AT_READ, "", KV_REDIS_FLAG_READONLY},
+    {KV_REDIS_AT_WRITE, "", KV_REDIS_FLAG_WRITE},
+    {KV_REDIS_AT_PUBSUB, "", KV_REDIS_FLAG_PUBSUB},
+    {KV_REDIS_AT_ADMIN | KV_REDIS_AT_DANGEROUS, "", KV_REDIS_FLAG_ADMIN},
+    {KV_REDIS_AT_FAST, "", KV_REDIS_FLAG_FAST},
+    {KV_REDIS_AT_BLOCKING, "", KV_REDIS_FLAG_BLOCKING},
+};
 
 uint32_t kv_redis_category_find(struct kv_slice name)
 {
-    for (size_t i = 0; i < CATEGORIES; i++) {
-        if (kv_redis_word_is(name, categories[i].name + 1)) {
+    for (size_t i = 0; i < KV_REDIS_CATEGORIES; i++) {
+        if (kv_redis_word_is(name, category_names[i] + 1)) {
             return 1u << i;
         }
     }
     return 0;
 }
 
-static bool
-is_in(const struct category *category, const char *name, const struct kv_redis_command *command)
-{
-    /* WAIT, WAITAOF and SORT are of the group "generic", but not of its category. */
-    const bool by_group = category->group && command->translate != kv_redis_translate_wait &&
-                          command->translate != kv_redis_translate_sort;
-    /* The flag "readonly" of EVAL_RO does not make it one of @read. */
-    const bool by_flag = category->flag && command->render != kv_redis_render_eval;
-
-    return (by_group && strcmp(category->group, command->group) == 0) ||
-           (by_flag && kv_redis_has_flag(command, category->flag)) ||
-           (category->names && strstr(category->names, name));
-}
-
 uint32_t kv_redis_categories_of(const struct kv_redis_command *command)
 {
-    uint32_t bits =
-        kv_redis_has_flag(command, "fast") ? 0 : kv_redis_category_find(kv_slice_str("slow"));
-    char name[32];
+    uint32_t bits = kv_redis_has_flag(command, KV_REDIS_FLAG_FAST) ? 0 : KV_REDIS_AT_SLOW;
 
-    snprintf(name, sizeof name, " %.*s ", (int)strcspn(command->name, "|"), command->name);
-    for (size_t i = 0; i < CATEGORIES; i++) {
-        bits |= (uint32_t)is_in(&categories[i], name, command) << i;
+    for (size_t i = 0; i < sizeof implied / sizeof implied[0]; i++) {
+        if (strcmp(command->group, implied[i].group) == 0 ||
+            kv_redis_has_flag(command, implied[i].flag)) {
+            bits |= implied[i].categories;
+        }
     }
-    return bits;
+    return (bits | command->also_in) & ~command->not_in;
 }
 
 void kv_redis_translate_acl_cat(struct kv_redis_call *call)
@@ -93,9 +68,9 @@ void kv_redis_translate_acl_cat(struct kv_redis_call *call)
     if (call->n_words > 3) {
         kv_redis_acl_arity_error(call);
     } else if (call->n_words == 2) {
-        kv_redis_write_array(call->out, CATEGORIES);
-        for (size_t i = 0; i < CATEGORIES; i++) {
-            kv_redis_write_string(call->out, categories[i].name + 1);
+        kv_redis_write_array(call->out, KV_REDIS_CATEGORIES);
+        for (size_t i = 0; i < KV_REDIS_CATEGORIES; i++) {
+            kv_redis_write_string(call->out, category_names[i] + 1);
         }
     } else if (bit == 0) {
         kv_redis_write_error(call->out,
@@ -151,7 +126,7 @@ apply(const struct kv_redis_host *host, struct kv_slice rule, struct kv_redis_ro
     const struct target target = target_of(rule);
     const struct kv_redis_command *command;
 
-    if (target.command && target.command->translate != kv_redis_translate_container) {
+    if (target.command && !kv_redis_has_parts(target.command)) {
         kv_redis_rows_set(denied, kv_redis_command_row(target.command), rule.data[0] == '-');
         return;
     }

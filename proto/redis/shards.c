@@ -132,7 +132,7 @@ static struct kv_slice first_name(const struct kv_redis_call *call)
             break;
         }
     }
-    if (call->command->translate == kv_redis_translate_publish) {
+    if (kv_redis_has_trait(call->command, KV_REDIS_PUBLISHES)) {
         return call->words[1];
     }
     keys = kv_redis_key_words(call->command, call->words, call->n_words);
@@ -141,15 +141,7 @@ static struct kv_slice first_name(const struct kv_redis_call *call)
 
 static bool covers_all_keys(const struct kv_redis_command *command)
 {
-    return command->translate == kv_redis_translate_dbsize ||
-           command->translate == kv_redis_translate_randomkey ||
-           command->translate == kv_redis_translate_flush;
-}
-
-static bool changes_database(const struct kv_redis_call *call)
-{
-    return call->command->translate == kv_redis_translate_move ||
-           call->command->translate == kv_redis_translate_swapdb;
+    return kv_redis_has_trait(command, KV_REDIS_COVERS_KEYS);
 }
 
 static void
@@ -160,7 +152,7 @@ write_spread(const struct kv_redis_call *call, const char *message, struct kv_re
                              CROSSSLOT
                              "'%s' covers all slots: send it outside of MULTI and scripts",
                              call->command->name);
-    } else if (changes_database(call)) {
+    } else if (kv_redis_has_trait(call->command, KV_REDIS_LEAVES_DATABASE)) {
         kv_redis_write_error(out,
                              CROSSSLOT "databases 1 to 15 are in the home slot, and database 0 is "
                                        "divided: copy its keys by DUMP and RESTORE");
@@ -194,7 +186,7 @@ static void write_no_keys(const struct kv_redis_call *call, struct kv_redis_out 
 
 static bool is_watched(const struct kv_redis_call *call)
 {
-    return call->command->translate == kv_redis_translate_exec && call->request &&
+    return kv_redis_has_trait(call->command, KV_REDIS_RUNS_QUEUE) && call->request &&
            call->request->txn->n_compares > 0;
 }
 
@@ -209,10 +201,9 @@ void kv_redis_write_misrouted(const struct kv_redis_call *call,
     } else if (is_watched(call)) {
         kv_redis_write_nil_array(out);
     } else if (call->host->is_of_machine || !reply->hint ||
-               (call->database > 0 && call->command->translate != kv_redis_translate_publish)) {
+               (call->database > 0 && !kv_redis_has_trait(call->command, KV_REDIS_PUBLISHES))) {
         kv_redis_write_error(out, "ERR %s", reply->message);
-    } else if (call->command->translate == kv_redis_translate_slot_keys &&
-               reply->hint->shard != 0) {
+    } else if (kv_redis_has_trait(call->command, KV_REDIS_LISTS_SLOT) && reply->hint->shard != 0) {
         write_no_keys(call, out);
     } else {
         kv_redis_write_redirect(call->host, reply->hint, first_name(call), out);
@@ -274,7 +265,7 @@ static bool check_queued(struct kv_redis_call *call, const struct kv_redis_map *
         kv_redis_key_words(call->command, call->words, call->n_words);
     struct kv_route route = {0};
 
-    call->client->queues_select |= call->command->translate == kv_redis_translate_select;
+    call->client->queues_select |= kv_redis_has_trait(call->command, KV_REDIS_SELECTS);
     if (call->database > 0 || call->client->queues_select) {
         return true;
     }

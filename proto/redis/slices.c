@@ -58,14 +58,14 @@ static void translate_all(void *arg)
 static bool must_not_pause(const struct kv_redis_call *call)
 {
     return call->command->needs == KV_REDIS_NEEDS_ROOT || call->is_secret ||
-           call->command->translate == kv_redis_translate_subscribe;
+           kv_redis_has_trait(call->command, KV_REDIS_CHANGES_TOPICS);
 }
 
 static bool is_large(const struct kv_redis_call *call)
 {
     size_t bytes = 0;
 
-    if (call->command->translate == kv_redis_translate_exec) {
+    if (kv_redis_has_trait(call->command, KV_REDIS_RUNS_QUEUE)) {
         return call->client->queued.size > QUICK_BYTES_MAX;
     }
     if (call->n_words > QUICK_WORDS_MAX) {
@@ -74,8 +74,8 @@ static bool is_large(const struct kv_redis_call *call)
     for (uint32_t i = 1; i < call->n_words; i++) {
         bytes += call->words[i].size;
     }
-    return bytes > QUICK_BYTES_MAX && (bytes > QUICK_COPIED_BYTES_MAX ||
-                                       call->command->translate == kv_redis_translate_restore);
+    return bytes > QUICK_BYTES_MAX &&
+           (bytes > QUICK_COPIED_BYTES_MAX || kv_redis_has_trait(call->command, KV_REDIS_EXPANDS));
 }
 
 /* Without memory the command is translated at once. */

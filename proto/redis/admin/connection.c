@@ -95,14 +95,14 @@ static bool is_default(const struct kv_redis_call *call, uint32_t word)
 
 bool kv_redis_logs_in(const struct kv_redis_call *call)
 {
-    const bool is_hello = call->command->translate == kv_redis_translate_hello;
+    const bool is_hello = kv_redis_has_trait(call->command, KV_REDIS_GREETS);
 
     for (uint32_t i = 2; is_hello && i < call->n_words; i++) {
         if (kv_redis_is(call, i, "auth")) {
             return true;
         }
     }
-    return call->command->translate == kv_redis_translate_auth;
+    return kv_redis_has_trait(call->command, KV_REDIS_LOGS_IN);
 }
 
 /* The words after the version. Sets call->options to the word with the user's name; 0: none. */
@@ -146,7 +146,7 @@ static void finish_hello(struct kv_redis_call *call)
 
 static void accept_login(struct kv_redis_call *call)
 {
-    if (call->command->translate == kv_redis_translate_hello) {
+    if (kv_redis_has_trait(call->command, KV_REDIS_GREETS)) {
         finish_hello(call);
     } else {
         kv_redis_write_text(call->out, "OK");

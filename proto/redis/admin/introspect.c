@@ -14,11 +14,6 @@ static bool is_part(const struct kv_redis_command *command)
     return strchr(command->name, '|') != NULL;
 }
 
-static bool has_parts(const struct kv_redis_command *command)
-{
-    return command->translate == kv_redis_translate_container;
-}
-
 /* The table has no rows for HELP: the row of a container stands for it. */
 struct help {
     struct kv_redis_command row;
@@ -29,8 +24,11 @@ static const struct kv_redis_command *help_of(const struct kv_redis_command *con
                                               struct help *room)
 {
     (void)snprintf(room->name, sizeof room->name, "%s|help", container->name);
-    room->row = (struct kv_redis_command){
-        .name = room->name, .group = container->group, .flags = "loading stale", .arity = -2};
+    room->row = (struct kv_redis_command){.name = room->name,
+                                          .group = container->group,
+                                          .flags = KV_REDIS_FLAG_LOADING | KV_REDIS_FLAG_STALE,
+                                          .arity = -2,
+                                          .also_in = container->also_in};
     return &room->row;
 }
 
@@ -44,7 +42,7 @@ static const struct kv_redis_command *find_listed(struct kv_slice name, struct h
         return kv_redis_command_find(name);
     }
     container = kv_redis_command_find(kv_slice_of(name.data, size));
-    return container && has_parts(container) ? help_of(container, room) : NULL;
+    return container && kv_redis_has_parts(container) ? help_of(container, room) : NULL;
 }
 
 /* ---------------------------------------------------------------- keys */
@@ -161,22 +159,17 @@ struct kv_redis_key_words kv_redis_key_words(const struct kv_redis_command *comm
                   (uint32_t)at.step);
 }
 
-static void write_flags(const char *flags, struct kv_redis_out *out)
+#define TEXT(bit, text) text,
+static const char *const flag_names[] = {KV_REDIS_FLAG_MAP(TEXT)};
+static const char *const key_flag_names[] = {KV_REDIS_KEY_FLAG_MAP(TEXT)};
+static const char *const category_names[] = {KV_REDIS_CATEGORY_MAP(TEXT)};
+#undef TEXT
+
+static void write_bits(uint32_t bits, const char *const *names, struct kv_redis_out *out)
 {
-    size_t n = flags[0] != '\0';
-
-    for (const char *p = flags; *p; p++) {
-        n += *p == ' ';
-    }
-    kv_redis_write_set(out, n);
-    for (const char *p = flags; n > 0; n--) {
-        const size_t size = strcspn(p, " ");
-        char flag[32];
-
-        memcpy(flag, p, size);
-        flag[size] = '\0';
-        kv_redis_write_text(out, flag);
-        p += size + 1;
+    kv_redis_write_set(out, (size_t)__builtin_popcount(bits));
+    for (; bits != 0; bits &= bits - 1) {
+        kv_redis_write_text(out, names[__builtin_ctz(bits)]);
     }
 }
 
@@ -186,8 +179,8 @@ static void write_keys(const struct kv_redis_call *call,
                        const struct kv_redis_key_words *keys)
 {
     const bool has_flags = kv_redis_is(call, 1, "getkeysandflags");
-    const char *first_flags = has_flags ? kv_redis_key_flags(call, command, true) : "";
-    const char *later_flags = has_flags ? kv_redis_key_flags(call, command, false) : "";
+    const uint32_t first_flags = has_flags ? kv_redis_key_flags(call, command, true) : 0;
+    const uint32_t later_flags = has_flags ? kv_redis_key_flags(call, command, false) : 0;
 
     kv_redis_write_array(call->out, keys->n);
     for (uint32_t i = 0; i < keys->n; i++) {
@@ -197,7 +190,7 @@ static void write_keys(const struct kv_redis_call *call,
         }
         kv_redis_write_bulk(call->out, call->words[2 + kv_redis_key_word(keys, i)]);
         if (has_flags) {
-            write_flags(i == 0 ? first_flags : later_flags, call->out);
+            write_bits(i == 0 ? first_flags : later_flags, key_flag_names, call->out);
         }
     }
 }
@@ -208,7 +201,7 @@ static const struct kv_redis_command *find_asked(const struct kv_redis_call *cal
     const struct kv_redis_command *command = kv_redis_command_find(call->words[2]);
     const struct kv_redis_command *part;
 
-    if (!command || command->translate != kv_redis_translate_container || call->n_words < 4) {
+    if (!command || !kv_redis_has_parts(command) || call->n_words < 4) {
         return command;
     }
     for (size_t i = 0; (part = kv_redis_command_at(i)); i++) {
@@ -239,7 +232,7 @@ void kv_redis_translate_command_getkeys(struct kv_redis_call *call)
         return;
     }
     keys = kv_redis_key_words(command, call->words + 2, n);
-    if (keys.n == 0 && !kv_redis_has_flag(command, "no_mandatory_keys")) {
+    if (keys.n == 0 && !kv_redis_has_flag(command, KV_REDIS_FLAG_NO_MANDATORY_KEYS)) {
         kv_redis_write_error(call->out, "ERR Invalid arguments specified for command");
         return;
     }
@@ -248,23 +241,11 @@ void kv_redis_translate_command_getkeys(struct kv_redis_call *call)
 
 /* ---------------------------------------------------------------- command, command info */
 
-static void write_categories(const struct kv_redis_command *command, struct kv_redis_out *out)
-{
-    const uint32_t categories = kv_redis_categories_of(command);
-
-    kv_redis_write_set(out, (size_t)__builtin_popcount(categories));
-    for (size_t i = 0; kv_redis_category_at(i); i++) {
-        if (categories >> i & 1) {
-            kv_redis_write_text(out, kv_redis_category_at(i));
-        }
-    }
-}
-
 static size_t count_parts(const struct kv_redis_command *command)
 {
     size_t n = 0;
 
-    for (size_t i = 0; has_parts(command) && kv_redis_command_at(i); i++) {
+    for (size_t i = 0; kv_redis_has_parts(command) && kv_redis_command_at(i); i++) {
         n += kv_redis_is_part_of(kv_redis_command_at(i), command);
     }
     return n;
@@ -278,11 +259,11 @@ static void write_row(const struct kv_redis_command *command, struct kv_redis_ou
     kv_redis_write_array(out, 10);
     kv_redis_write_string(out, command->name);
     kv_redis_write_integer(out, command->arity);
-    write_flags(command->flags, out);
+    write_bits(command->flags, flag_names, out);
     kv_redis_write_integer(out, keys.first);
     kv_redis_write_integer(out, keys.last);
     kv_redis_write_integer(out, keys.step);
-    write_categories(command, out);
+    write_bits(kv_redis_categories_of(command), category_names, out);
     kv_redis_write_set(out, 0); /* tips for clients of a cluster */
     kv_redis_write_set(out, 0); /* specifications of keys, which the positions say */
 }
@@ -291,7 +272,7 @@ static void write_command(const struct kv_redis_command *command, struct kv_redi
 {
     write_row(command, out);
     kv_redis_write_array(out, count_parts(command));
-    for (size_t i = 0; has_parts(command) && kv_redis_command_at(i); i++) {
+    for (size_t i = 0; kv_redis_has_parts(command) && kv_redis_command_at(i); i++) {
         if (kv_redis_is_part_of(kv_redis_command_at(i), command)) {
             write_row(kv_redis_command_at(i), out);
             kv_redis_write_array(out, 0);
@@ -420,7 +401,7 @@ static size_t list_names(const struct kv_redis_call *call, struct kv_redis_out *
 
     for (size_t i = 0; kv_redis_command_at(i); i++) {
         for (const struct kv_redis_command *row = kv_redis_command_at(i); row;
-             row = has_parts(row) ? help_of(row, &help) : NULL) {
+             row = kv_redis_has_parts(row) ? help_of(row, &help) : NULL) {
             const bool passes = passes_filter(call, row);
 
             n += passes;

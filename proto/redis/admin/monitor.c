@@ -137,7 +137,7 @@ void kv_redis_monitor(const struct kv_redis_call *call)
     size_t size;
 
     if (!atomic_load_explicit(&host->monitors, memory_order_relaxed) || !call->command ||
-        call->is_denied || kv_redis_has_flag(call->command, "admin")) {
+        call->is_denied || kv_redis_has_flag(call->command, KV_REDIS_FLAG_ADMIN)) {
         return;
     }
     size = kv_redis_monitor_format(call, host->unix_us(), call->client->address, line);

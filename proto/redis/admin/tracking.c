@@ -456,9 +456,9 @@ static void add_command_keys(const struct kv_redis_call *call, struct keys *keys
         mode == (call->has_caching ? KV_REDIS_TRACKS_OPTOUT : KV_REDIS_TRACKS_OPTIN)) {
         return;
     }
-    if (strcmp(call->command->group, "scripting") == 0) {
+    if (kv_redis_has_trait(call->command, KV_REDIS_RUNS_SCRIPT)) {
         add_script_keys(call, keys);
-    } else if (kv_redis_has_flag(call->command, "readonly")) {
+    } else if (kv_redis_has_flag(call->command, KV_REDIS_FLAG_READONLY)) {
         (void)kv_command_needs(call->request, add_need, keys);
     }
 }

@@ -169,7 +169,7 @@ void kv_redis_translate_bitfield(struct kv_redis_call *call)
     }
     if (!writes) {
         ask_get(call, fields, n);
-    } else if (kv_redis_has_flag(call->command, "write")) {
+    } else if (kv_redis_has_flag(call->command, KV_REDIS_FLAG_WRITE)) {
         ask_change(call, fields, n);
     } else {
         kv_redis_write_error(call->out, "ERR BITFIELD_RO only supports the GET subcommand");
@@ -212,7 +212,7 @@ void kv_redis_translate_bitcount(struct kv_redis_call *call)
     bool in_bits = false;
     Kv__BitCount *count;
 
-    if ((call->n_words == 3 && kv_redis_is_released(call)) || call->n_words > 5) {
+    if ((call->n_words == 3 && kv_redis_is_before(call, KV_REDIS_8_VERSION)) || call->n_words > 5) {
         kv_redis_syntax_error(call);
         return;
     }
@@ -269,7 +269,8 @@ void kv_redis_translate_bitop(struct kv_redis_call *call)
     const int operation = find_word(call, 1, operators);
     Kv__BitCombine *combine;
 
-    if (operation < 0 || (operation > KV__BIT_OPERATOR__BIT_NOT && kv_redis_is_released(call))) {
+    if (operation < 0 ||
+        (operation > KV__BIT_OPERATOR__BIT_NOT && kv_redis_is_before(call, KV_REDIS_8_VERSION))) {
         kv_redis_syntax_error(call);
         return;
     }

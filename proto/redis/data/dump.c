@@ -128,7 +128,7 @@ static bool open_payload(const struct kv_redis_call *call, struct kv_slice *body
     if (kv_rdb_open_payload(call->words[3], body, version, &why) != 0) {
         return false;
     }
-    if (!kv_redis_is_released(call)) {
+    if (!kv_redis_is_before(call, KV_REDIS_8_VERSION)) {
         return true;
     }
     /* The release takes the version of redis 8.6, but only the types of 7.4. */

@@ -2,8 +2,6 @@
 
 #include "proto/bytes.h"
 
-#include <string.h>
-
 ProtobufCBinaryData *
 kv_redis_names(struct kv_redis_call *call, uint32_t first, uint32_t step, size_t *ret_n)
 {
@@ -116,7 +114,8 @@ void kv_redis_render_count(const struct kv_redis_call *call,
 /* A command of redis that kvd lacks. */
 void kv_redis_translate_missing(struct kv_redis_call *call)
 {
-    const bool is_of_cluster = strcmp(call->command->group, "cluster") == 0;
+    const bool is_of_cluster =
+        kv_redis_is_part_of(call->command, kv_redis_command_find(call->words[0]));
 
     if (is_of_cluster && kv_redis_is_sharded(call)) {
         kv_redis_write_error(call->out,

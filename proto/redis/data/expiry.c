@@ -1,21 +1,6 @@
 /* The expiry of keys and of fields. */
 #include "proto/redis/data/elements.h"
 
-#include <string.h>
-
-/* The name of a command tells the form of its time: pexpire, hpttl; expireat, hexpiretime. */
-static bool in_seconds(const struct kv_redis_call *call)
-{
-    const char *name = call->command->name;
-
-    return name[name[0] == 'h'] != 'p';
-}
-
-static bool is_unix_time(const struct kv_redis_call *call)
-{
-    return strstr(call->command->name, "expireat") || strstr(call->command->name, "time");
-}
-
 /* The words between the time and `end`; false: answered. */
 static bool read_conditions(struct kv_redis_call *call, uint32_t end, Kv__Expire *ret_expire)
 {
@@ -53,17 +38,19 @@ static bool read_conditions(struct kv_redis_call *call, uint32_t end, Kv__Expire
 /* False: answered. */
 static bool read_time(struct kv_redis_call *call, Kv__Expire *ret_expire)
 {
-    const int64_t base_ms = is_unix_time(call) ? 0 : (int64_t)(call->host->unix_us() / 1000);
+    const int64_t base_ms =
+        kv_redis_is_variant(call, KV_REDIS_UNIX_TIME) ? 0 : (int64_t)(call->host->unix_us() / 1000);
     int64_t ms;
 
     if (!kv_redis_integer(call, 2, &ms)) {
         return false;
     }
-    if ((in_seconds(call) && __builtin_mul_overflow(ms, 1000, &ms)) || ms > INT64_MAX - base_ms) {
+    if ((!kv_redis_is_variant(call, KV_REDIS_IN_MS) && __builtin_mul_overflow(ms, 1000, &ms)) ||
+        ms > INT64_MAX - base_ms) {
         kv_redis_expire_error(call);
         return false;
     }
-    if (is_unix_time(call) || ms <= 0) {
+    if (kv_redis_is_variant(call, KV_REDIS_UNIX_TIME) || ms <= 0) {
         ret_expire->expiry_case = KV__EXPIRE__EXPIRY_UNTIL_MS;
         ret_expire->until_ms = ms > 0 ? (uint64_t)ms : 0;
     } else {
@@ -123,10 +110,14 @@ void kv_redis_render_ttl(const struct kv_redis_call *call,
                          struct kv_redis_out *out)
 {
     const Kv__TtlResult *result = reply->ttl;
-    const int64_t ms = is_unix_time(call) && result->remaining_ms >= 0 ? (int64_t)result->until_ms
-                                                                       : result->remaining_ms;
+    const int64_t ms = kv_redis_is_variant(call, KV_REDIS_UNIX_TIME) && result->remaining_ms >= 0
+                           ? (int64_t)result->until_ms
+                           : result->remaining_ms;
 
-    kv_redis_write_integer(out, in_seconds(call) && ms >= 0 ? ms / 1000 + (ms % 1000 >= 500) : ms);
+    kv_redis_write_integer(out,
+                           !kv_redis_is_variant(call, KV_REDIS_IN_MS) && ms >= 0
+                               ? ms / 1000 + (ms % 1000 >= 500)
+                               : ms);
 }
 
 /* ---------------------------------------------------------------- fields */
@@ -176,8 +167,8 @@ static uint32_t find_fields(const struct kv_redis_call *call)
     if (kv_redis_is(call, 4, "fields")) {
         return 4;
     }
-    return !kv_redis_is_released(call) && call->n_words > 6 && !kv_redis_is(call, 3, "fields") &&
-                   kv_redis_is(call, 5, "fields")
+    return !kv_redis_is_before(call, KV_REDIS_8_VERSION) && call->n_words > 6 &&
+                   !kv_redis_is(call, 3, "fields") && kv_redis_is(call, 5, "fields")
                ? 5
                : 3;
 }
@@ -231,7 +222,7 @@ void kv_redis_translate_httl(struct kv_redis_call *call)
         ttl->key = kv_redis_key(call, 1);
         ttl->fields = fields;
         ttl->n_fields = n;
-        ttl->until = is_unix_time(call);
+        ttl->until = kv_redis_is_variant(call, KV_REDIS_UNIX_TIME);
     }
 }
 
@@ -240,8 +231,9 @@ void kv_redis_render_numbers(const struct kv_redis_call *call,
                              struct kv_redis_out *out)
 {
     const Kv__NumbersResult *result = reply->hash_ttl;
-    const bool are_seconds = reply->result_case == KV__REPLY__RESULT_HASH_TTL && in_seconds(call);
-    const bool persists = call->command->translate == kv_redis_translate_hpersist;
+    const bool are_seconds = reply->result_case == KV__REPLY__RESULT_HASH_TTL &&
+                             !kv_redis_is_variant(call, KV_REDIS_IN_MS);
+    const bool persists = kv_redis_is_variant(call, KV_REDIS_PERSISTS);
 
     kv_redis_write_array(out, result->n_numbers);
     for (size_t i = 0; i < result->n_numbers; i++) {

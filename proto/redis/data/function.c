@@ -68,7 +68,7 @@ void kv_redis_render_function_load(const struct kv_redis_call *call,
                                    const Kv__Reply *reply,
                                    struct kv_redis_out *out)
 {
-    const bool is_load = kv_redis_is(call, 1, "load");
+    const bool is_load = kv_redis_is_variant(call, KV_REDIS_CREATES);
     const char *open = reply->code != KV__CODE__OK ? strchr(reply->message, '\'') : NULL;
     const char *close = open ? strchr(open + 1, '\'') : NULL;
 
@@ -217,7 +217,7 @@ void kv_redis_translate_function_all(struct kv_redis_call *call)
     Kv__LibraryList *list = ask_list(call);
 
     if (list) {
-        list->with_text = kv_redis_is(call, 1, "dump");
+        list->with_text = kv_redis_is_variant(call, KV_REDIS_WITH_TEXT);
     }
 }
 

@@ -3,7 +3,6 @@
 #include "proto/redis/data/zset.h"
 
 #include <stdio.h>
-#include <string.h>
 
 /* The options, as bits of call->options. */
 enum {
@@ -318,7 +317,7 @@ static bool is_option(const struct search *search, uint32_t word, const char *na
 /* The three functions for options return the number of the option's words; 0: answered. */
 static uint32_t read_radius_option(struct search *search, uint32_t word)
 {
-    if (kv_redis_has_flag(search->call->command, "write") &&
+    if (kv_redis_has_flag(search->call->command, KV_REDIS_FLAG_WRITE) &&
         (is_option(search, word, "store", 1) || is_option(search, word, "storedist", 1))) {
         search->command.store_distances = kv_redis_is(search->call, word, "storedist");
         search->store_word = word + 1;
@@ -428,7 +427,7 @@ static void ask_search(struct search *search, uint32_t key_word, uint32_t word)
 void kv_redis_translate_georadius(struct kv_redis_call *call)
 {
     struct search search = {.call = call};
-    const uint32_t radius_word = strstr(call->command->name, "member") ? 3 : 4;
+    const uint32_t radius_word = kv_redis_is_variant(call, KV_REDIS_BY_MEMBER) ? 3 : 4;
 
     kv__geo_search__init(&search.command);
     search.command.from_radius = true;

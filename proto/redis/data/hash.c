@@ -348,8 +348,8 @@ static bool read_time(struct kv_redis_call *call, uint32_t word, Kv__HashExpire 
 static uint32_t
 read_option(struct kv_redis_call *call, uint32_t word, struct field_options *options)
 {
-    const bool sets = call->command->translate == kv_redis_translate_hsetex;
-    const bool may_expire = call->command->translate != kv_redis_translate_hgetdel &&
+    const bool sets = kv_redis_is_variant(call, KV_REDIS_SETS);
+    const bool may_expire = !kv_redis_is_variant(call, KV_REDIS_DELETES) &&
                             !options->changes_expiry && !options->keeps_expiry;
     const bool has_value = word + 1 < call->n_words;
     const uint32_t step = sets ? 2 : 1;

@@ -2,8 +2,6 @@
 #include "proto/bytes.h"
 #include "proto/redis/command.h"
 
-#include <string.h>
-
 void kv_redis_translate_del(struct kv_redis_call *call)
 {
     Kv__Delete *command = kv_redis_ask(call, KV__REQUEST__COMMAND_DELETE, &kv__delete__descriptor);
@@ -79,7 +77,7 @@ void kv_redis_translate_rename(struct kv_redis_call *call)
     if (command) {
         command->key = kv_redis_key(call, 1);
         command->to = kv_redis_key(call, 2);
-        command->if_absent = call->command->keys == KV_REDIS_KEYS_TWO && call->command->name[6];
+        command->if_absent = kv_redis_is_variant(call, KV_REDIS_IF_ABSENT);
     }
 }
 
@@ -230,13 +228,11 @@ void kv_redis_render_object(const struct kv_redis_call *call,
                             const Kv__Reply *reply,
                             struct kv_redis_out *out)
 {
-    const char part = call->command->name[strlen("object|")];
-
     if (reply->range->n_kvs == 0) {
         kv_redis_write_nil(out);
-    } else if (part == 'e') {
+    } else if (kv_redis_is_variant(call, KV_REDIS_ENCODING)) {
         kv_redis_write_string(out, encoding_of(reply->range->kvs[0]));
-    } else if (part == 'f') {
+    } else if (kv_redis_is_variant(call, KV_REDIS_FREQUENCY)) {
         kv_redis_write_error(
             out,
             "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please "
@@ -244,7 +240,7 @@ void kv_redis_render_object(const struct kv_redis_call *call,
             "time to adjust.");
     } else {
         /* refcount; idletime: reads leave no trace. */
-        kv_redis_write_integer(out, part == 'r');
+        kv_redis_write_integer(out, kv_redis_is_variant(call, KV_REDIS_COUNTS));
     }
 }
 

@@ -13,10 +13,10 @@ static bool read_end(struct kv_redis_call *call, uint32_t word, Kv__ListEnd *ret
     return true;
 }
 
-/* Commands have the end as their first letter. */
 static Kv__ListEnd end_of(const struct kv_redis_call *call)
 {
-    return call->command->name[0] == 'l' ? KV__LIST_END__LIST_LEFT : KV__LIST_END__LIST_RIGHT;
+    return kv_redis_is_variant(call, KV_REDIS_RIGHT) ? KV__LIST_END__LIST_RIGHT
+                                                     : KV__LIST_END__LIST_LEFT;
 }
 
 /* ---------------------------------------------------------------- push, pop */
@@ -30,7 +30,7 @@ void kv_redis_translate_push(struct kv_redis_call *call)
     if (push) {
         push->key = kv_redis_key(call, 1);
         push->end = end_of(call);
-        push->if_present = call->command->name[5] == 'x';
+        push->if_present = kv_redis_is_variant(call, KV_REDIS_IF_PRESENT);
         push->elements = kv_redis_names(call, 2, 1, &push->n_elements);
     }
 }
@@ -117,7 +117,7 @@ void kv_redis_render_pop(const struct kv_redis_call *call,
 /* lmove, rpoplpush; blmove, brpoplpush: the last word is the time */
 void kv_redis_translate_lmove(struct kv_redis_call *call)
 {
-    const bool waits = call->command->name[0] == 'b';
+    const bool waits = kv_redis_has_flag(call->command, KV_REDIS_FLAG_BLOCKING);
     Kv__ListEnd from = KV__LIST_END__LIST_RIGHT;
     Kv__ListEnd to = KV__LIST_END__LIST_LEFT;
     uint64_t block_ms = 0;
@@ -338,7 +338,7 @@ static bool read_rank(struct kv_redis_call *call, uint32_t word, int64_t *ret_ra
     if (!kv_redis_integer(call, word, ret_rank)) {
         return false;
     }
-    if (*ret_rank == INT64_MIN && !kv_redis_is_released(call)) {
+    if (*ret_rank == INT64_MIN && !kv_redis_is_before(call, KV_REDIS_8_VERSION)) {
         kv_redis_write_error(call->out, "ERR value is out of range");
         return false;
     }

@@ -2,7 +2,6 @@
 #include "proto/redis/data/zset.h"
 
 #include <math.h>
-#include <string.h>
 
 /* Of lists, or of sorted sets. */
 struct pop {
@@ -14,7 +13,7 @@ struct pop {
 
 static bool is_of_zsets(const struct kv_redis_call *call)
 {
-    return strcmp(call->command->group, "sorted-set") == 0;
+    return kv_redis_is_variant(call, KV_REDIS_OF_ZSET);
 }
 
 static void ask_pop(struct kv_redis_call *call, const struct pop *pop)
@@ -69,10 +68,9 @@ bool kv_redis_timeout(struct kv_redis_call *call, uint32_t word, uint64_t *ret_m
 /* blpop, brpop, bzpopmin, bzpopmax: keys, and the time */
 void kv_redis_translate_bpop(struct kv_redis_call *call)
 {
-    const char *name = call->command->name;
     struct pop pop = {.first = 1,
                       .n_keys = call->n_words - 2,
-                      .is_last = strcmp(name, "brpop") == 0 || strcmp(name, "bzpopmax") == 0,
+                      .is_last = kv_redis_is_variant(call, KV_REDIS_RIGHT | KV_REDIS_REVERSE),
                       .count = 1};
 
     if (kv_redis_timeout(call, call->n_words - 1, &pop.block_ms)) {
@@ -154,7 +152,7 @@ static bool read_pop(struct kv_redis_call *call, uint32_t word, struct pop *pop)
 /* lmpop, zmpop; blmpop, bzmpop: the first word is the time */
 void kv_redis_translate_mpop(struct kv_redis_call *call)
 {
-    const bool waits = call->command->name[0] == 'b';
+    const bool waits = kv_redis_has_flag(call->command, KV_REDIS_FLAG_BLOCKING);
     struct pop pop = {.count = 1};
 
     if (read_pop(call, waits ? 2 : 1, &pop) &&

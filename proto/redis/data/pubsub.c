@@ -103,7 +103,7 @@ void kv_redis_translate_publish(struct kv_redis_call *call)
     if (publish) {
         publish->topic = kv_redis_bytes(call, 1);
         publish->payload = kv_redis_bytes(call, 2);
-        publish->sharded = call->command->name[0] == 's';
+        publish->sharded = kv_redis_is_variant(call, KV_REDIS_SHARDED);
         publish->transient = publish->sharded || !call->client->lacks_channels;
     }
 }
@@ -120,9 +120,10 @@ void kv_redis_render_publish(const struct kv_redis_call *call,
 
     (void)reply;
     host->lock(host->arg);
-    n = call->command->name[0] == 's' ? count_of(host, KV_REDIS_SHARD, channel)
-                                      : count_of(host, KV_REDIS_CHANNEL, channel) +
-                                            count_by_patterns(host, channel, &out->steps);
+    n = kv_redis_is_variant(call, KV_REDIS_SHARDED)
+            ? count_of(host, KV_REDIS_SHARD, channel)
+            : count_of(host, KV_REDIS_CHANNEL, channel) +
+                  count_by_patterns(host, channel, &out->steps);
     host->unlock(host->arg);
     /* Nothing pauses under the lock. */
     kv_fiber_step_by((out->steps - steps_before) / KV_REDIS_GLOB_FIBER_STEP);
@@ -133,19 +134,17 @@ void kv_redis_render_publish(const struct kv_redis_call *call,
 
 enum kv_redis_topic_kind kv_redis_topic_kind_of(const struct kv_redis_command *command)
 {
-    if (command->name[0] == 'p') {
+    if (command->variant & KV_REDIS_PATTERNS) {
         return KV_REDIS_PATTERN;
     }
-    return strcmp(command->name, "ssubscribe") == 0 || strcmp(command->name, "sunsubscribe") == 0
-               ? KV_REDIS_SHARD
-               : KV_REDIS_CHANNEL;
+    return command->variant & KV_REDIS_SHARDED ? KV_REDIS_SHARD : KV_REDIS_CHANNEL;
 }
 
 /* The connection does it, and answers. */
 void kv_redis_translate_subscribe(struct kv_redis_call *call)
 {
     call->is_pattern = kv_redis_topic_kind_of(call->command) == KV_REDIS_PATTERN;
-    if (strstr(call->command->name, "unsubscribe")) {
+    if (kv_redis_is_variant(call, KV_REDIS_ENDS)) {
         call->topics = KV_REDIS_UNSUBSCRIBES;
     } else if (kv_redis_admit_channels(call) && kv_redis_route_channels(call)) {
         call->topics = KV_REDIS_SUBSCRIBES;
@@ -154,29 +153,18 @@ void kv_redis_translate_subscribe(struct kv_redis_call *call)
 
 bool kv_redis_may_now(struct kv_redis_call *call)
 {
-    const char *name = call->command->name;
-
     if (call->client->n_topics == 0 || call->protocol > 2 ||
-        call->command->translate == kv_redis_translate_subscribe ||
-        kv_redis_word_is(kv_slice_str(name), "quit") ||
-        kv_redis_word_is(kv_slice_str(name), "reset") ||
-        kv_redis_word_is(kv_slice_str(name), "ping")) {
+        kv_redis_has_trait(call->command, KV_REDIS_CHANGES_TOPICS | KV_REDIS_RUNS_SUBSCRIBED)) {
         return true;
     }
     kv_redis_write_error(call->out,
                          "ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / "
                          "QUIT / RESET are allowed in this context",
-                         name);
+                         call->command->name);
     return false;
 }
 
 /* ---------------------------------------------------------------- pubsub */
-
-/* pubsub|shardchannels and pubsub|shardnumsub, or their plain forms. */
-static enum kv_redis_topic_kind kind_of_part(const struct kv_redis_call *call)
-{
-    return strstr(call->command->name, "shard") ? KV_REDIS_SHARD : KV_REDIS_CHANNEL;
-}
 
 /* A user learns nothing of channels to which it may not subscribe. */
 static bool may_see(const struct kv_redis_client *client, struct kv_slice channel)
@@ -189,7 +177,7 @@ static bool may_see(const struct kv_redis_client *client, struct kv_slice channe
 
 void kv_redis_translate_pubsub_channels(struct kv_redis_call *call)
 {
-    const struct kv_names *topics = &call->host->topics[kind_of_part(call)];
+    const struct kv_names *topics = &call->host->topics[kv_redis_topic_kind_of(call->command)];
     struct kv_buf listed;
     struct kv_redis_out names = {.to = &listed, .protocol = call->protocol};
     size_t n = 0;
@@ -225,7 +213,7 @@ void kv_redis_translate_pubsub_channels(struct kv_redis_call *call)
 
 void kv_redis_translate_pubsub_numsub(struct kv_redis_call *call)
 {
-    const enum kv_redis_topic_kind kind = kind_of_part(call);
+    const enum kv_redis_topic_kind kind = kv_redis_topic_kind_of(call->command);
 
     kv_redis_write_array(call->out, 2 * ((size_t)call->n_words - 2));
     for (uint32_t i = 2; i < call->n_words; i++) {

@@ -22,7 +22,7 @@ static bool read_draw(struct kv_redis_call *call, const char *with, struct draw 
         kv_redis_syntax_error(call);
         return false;
     }
-    if (count < -INT64_MAX / (has_with ? 2 : 1) && !kv_redis_is_released(call)) {
+    if (count < -INT64_MAX / (has_with ? 2 : 1) && !kv_redis_is_before(call, KV_REDIS_8_VERSION)) {
         kv_redis_write_error(call->out, "ERR value is out of range");
         return false;
     }

@@ -114,9 +114,9 @@ static bool is_wanted(const struct kv_redis_call *call,
     kv_fiber_step();
     return kv_redis_matcher_accepts(matcher, kv_redis_name_of(call, kv->key)) &&
            (!filter->has_slot || kv_slot_hash(kv_redis_name_of(call, kv->key)) == filter->slot) &&
-           (!filter->has_type ||
-            (kv_redis_is_released(call) ? kv_slice_equal(filter->type, kv_slice_str(type))
-                                        : kv_redis_word_is(filter->type, type)));
+           (!filter->has_type || (kv_redis_is_before(call, KV_REDIS_8_VERSION)
+                                      ? kv_slice_equal(filter->type, kv_slice_str(type))
+                                      : kv_redis_word_is(filter->type, type)));
 }
 
 /* Keys behind `cursor`, or all. */
@@ -195,16 +195,14 @@ static bool is_filter(const struct kv_redis_call *call, uint32_t word)
 {
     enum { EMPTY_FILTER_VERSION = 12 };
 
-    return call->words[word].size > 0 || !call->host->is_of_machine ||
-           call->version >= EMPTY_FILTER_VERSION;
+    return call->words[word].size > 0 || !kv_redis_is_before(call, EMPTY_FILTER_VERSION);
 }
 
 static bool asks_names_only(const struct kv_redis_call *call, uint32_t word)
 {
-    const char type = call->command->name[0];
-
-    return !kv_redis_is_released(call) && ((type == 'h' && kv_redis_is(call, word, "novalues")) ||
-                                           (type == 'z' && kv_redis_is(call, word, "noscores")));
+    return !kv_redis_is_before(call, KV_REDIS_8_VERSION) &&
+           ((kv_redis_is_variant(call, KV_REDIS_OF_HASH) && kv_redis_is(call, word, "novalues")) ||
+            (kv_redis_is_variant(call, KV_REDIS_OF_ZSET) && kv_redis_is(call, word, "noscores")));
 }
 
 static bool
@@ -545,7 +543,7 @@ void kv_redis_begin_piece(const struct kv_redis_call *call)
 /* flushall: every database. */
 void kv_redis_translate_flush(struct kv_redis_call *call)
 {
-    const bool is_all = kv_slice_equal(kv_slice_str(call->command->name), kv_slice_str("flushall"));
+    const bool is_all = kv_redis_is_variant(call, KV_REDIS_ALL_DATABASES);
     Kv__KeyRange **spans;
     Kv__Delete *command;
 

@@ -3,7 +3,6 @@
 #include "proto/redis/command.h"
 
 #include <ctype.h>
-#include <string.h>
 
 #define NO_SCRIPT "NOSCRIPT No matching script. Please use EVAL."
 #define NO_FUNCTION "ERR Function not found"
@@ -14,7 +13,7 @@ enum { SHA1_DIGITS = 40, VERBATIM_FORMAT_BYTES = 4 };
 
 static bool calls_function(const struct kv_redis_call *call)
 {
-    return call->command->name[0] == 'f';
+    return kv_redis_is_variant(call, KV_REDIS_FUNCTION);
 }
 
 /* False: answered. */
@@ -70,7 +69,7 @@ static Kv__Script *ask_script(struct kv_redis_call *call, bool as_read)
 
 static bool is_read_only(const struct kv_redis_call *call)
 {
-    return strchr(call->command->name, '_') != NULL;
+    return kv_redis_has_flag(call->command, KV_REDIS_FLAG_READONLY);
 }
 
 /* EVAL_RO goes through the log, so that EVALSHA_RO finds its text. After READONLY it is a read. */

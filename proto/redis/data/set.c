@@ -251,16 +251,16 @@ void kv_redis_render_spop(const struct kv_redis_call *call,
 
 static Kv__SetCombine *ask_combine(struct kv_redis_call *call, uint32_t first, size_t n)
 {
-    const char kind = call->command->name[1];
     Kv__SetCombine *combine =
         kv_redis_ask(call, KV__REQUEST__COMMAND_SET_COMBINE, &kv__set_combine__descriptor);
 
     if (!combine) {
         return NULL;
     }
-    combine->combination = kind == 'u'   ? KV__COMBINATION__COMBINE_UNION
-                           : kind == 'i' ? KV__COMBINATION__COMBINE_INTERSECTION
-                                         : KV__COMBINATION__COMBINE_DIFFERENCE;
+    combine->combination =
+        kv_redis_is_variant(call, KV_REDIS_UNION)          ? KV__COMBINATION__COMBINE_UNION
+        : kv_redis_is_variant(call, KV_REDIS_INTERSECTION) ? KV__COMBINATION__COMBINE_INTERSECTION
+                                                           : KV__COMBINATION__COMBINE_DIFFERENCE;
     combine->keys = kv_redis_keys(call, first, 1, &combine->n_keys);
     combine->n_keys = n;
     return combine->keys ? combine : NULL;

@@ -51,7 +51,8 @@ static uint32_t read_option(struct kv_redis_call *call, uint32_t word, Kv__Sort 
         sort->get[sort->n_get++] = pattern_of(call, word + 1);
         return 2;
     }
-    if (n_left < 1 || !kv_redis_is(call, word, "store") || kv_redis_is(call, 0, "sort_ro")) {
+    if (n_left < 1 || !kv_redis_is(call, word, "store") ||
+        kv_redis_has_flag(call->command, KV_REDIS_FLAG_READONLY)) {
         kv_redis_syntax_error(call);
         return 0;
     }

@@ -523,7 +523,7 @@ void kv_redis_translate_xrange(struct kv_redis_call *call)
     Kv__StreamInfo info = KV__STREAM_INFO__INIT;
     int64_t count = 0;
 
-    range.descending = strcmp(call->command->name, "xrevrange") == 0;
+    range.descending = kv_redis_is_variant(call, KV_REDIS_REVERSE);
     range.min = kv_redis_id(call, range.descending ? 3 : 2, KV_REDIS_ID_MIN);
     range.max = range.min ? kv_redis_id(call, range.descending ? 2 : 3, KV_REDIS_ID_MAX) : NULL;
     if (!range.max) {
@@ -592,7 +592,7 @@ uint32_t kv_redis_first_stream(const struct kv_slice *words, uint32_t n_words)
 
 static bool is_of_group(const struct kv_redis_call *call)
 {
-    return strcmp(call->command->name, "xreadgroup") == 0;
+    return kv_redis_is_variant(call, KV_REDIS_OF_GROUP);
 }
 
 /* False: the command is XREAD, which is answered. */

@@ -57,9 +57,9 @@ void kv_redis_translate_xgroup(struct kv_redis_call *call)
     Kv__GroupSet set = KV__GROUP_SET__INIT;
 
     set.group = kv_redis_bytes(call, 3);
-    set.action = kv_redis_is(call, 1, "create")  ? KV__GROUP_ACTION__GROUP_CREATE
-                 : kv_redis_is(call, 1, "setid") ? KV__GROUP_ACTION__GROUP_MOVE
-                                                 : KV__GROUP_ACTION__GROUP_DESTROY;
+    set.action = kv_redis_is_variant(call, KV_REDIS_CREATES) ? KV__GROUP_ACTION__GROUP_CREATE
+                 : kv_redis_is_variant(call, KV_REDIS_SETS)  ? KV__GROUP_ACTION__GROUP_MOVE
+                                                             : KV__GROUP_ACTION__GROUP_DESTROY;
     if ((set.action == KV__GROUP_ACTION__GROUP_DESTROY || read_group_options(call, &set)) &&
         kv_redis_stream_key(call, 2, &set.key)) {
         kv_redis_ask_with(call, KV__REQUEST__COMMAND_GROUP_SET, &set.base);
@@ -73,7 +73,7 @@ void kv_redis_translate_xconsumer(struct kv_redis_call *call)
 
     consumer.group = kv_redis_bytes(call, 3);
     consumer.consumer = kv_redis_bytes(call, 4);
-    consumer.remove = kv_redis_is(call, 1, "delconsumer");
+    consumer.remove = kv_redis_is_variant(call, KV_REDIS_DELETES);
     if (kv_redis_stream_key(call, 2, &consumer.key)) {
         kv_redis_ask_with(call, KV__REQUEST__COMMAND_GROUP_CONSUMER, &consumer.base);
     }
@@ -89,7 +89,7 @@ void kv_redis_render_xgroup(const struct kv_redis_call *call,
         kv_redis_write_missing(call, reply, NO_KEY, out);
     } else if (reply->result_case == KV__REPLY__RESULT_GROUP_CONSUMER) {
         kv_redis_write_integer(out, (int64_t)reply->group_consumer->count);
-    } else if (kv_redis_is(call, 1, "destroy")) {
+    } else if (kv_redis_is_variant(call, KV_REDIS_DELETES)) {
         kv_redis_write_integer(out, reply->group_set->done);
     } else {
         kv_redis_write_text(out, "OK");
@@ -378,7 +378,9 @@ bool kv_redis_references(const struct kv_redis_call *call,
 {
     static const char *const names[] = {"keepref", "delref", "acked"};
 
-    for (size_t i = 0; i < sizeof names / sizeof names[0] && !kv_redis_is_released(call); i++) {
+    for (size_t i = 0;
+         i < sizeof names / sizeof names[0] && !kv_redis_is_before(call, KV_REDIS_8_VERSION);
+         i++) {
         if (kv_redis_is(call, word, names[i])) {
             *ret_references = (Kv__StreamReferences)i;
             return true;
@@ -414,7 +416,7 @@ void kv_redis_translate_xdelex(struct kv_redis_call *call)
     uint32_t i = 2;
 
     command.each = true;
-    if (kv_redis_is(call, 0, "xackdel")) {
+    if (kv_redis_is_variant(call, KV_REDIS_OF_GROUP)) {
         command.ack = true;
         command.group = kv_redis_bytes(call, i++);
     }

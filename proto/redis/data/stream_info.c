@@ -26,9 +26,9 @@ void kv_redis_translate_xinfo(struct kv_redis_call *call)
 {
     Kv__StreamInfo info = KV__STREAM_INFO__INIT;
 
-    if (kv_redis_is(call, 1, "groups")) {
+    if (kv_redis_is_variant(call, KV_REDIS_OF_GROUP)) {
         info.detail = KV__STREAM_DETAIL__INFO_GROUPS;
-    } else if (kv_redis_is(call, 1, "consumers")) {
+    } else if (kv_redis_is_variant(call, KV_REDIS_OF_CONSUMERS)) {
         info.detail = KV__STREAM_DETAIL__INFO_CONSUMERS;
         info.group = kv_redis_bytes(call, 3);
     } else if (call->n_words > 3 && !read_full(call, &info)) {

@@ -223,7 +223,7 @@ static bool is_negation(const struct kv_redis_call *call, uint32_t word)
 
 static bool is_comparison(const struct kv_redis_call *call, uint32_t word)
 {
-    return !kv_redis_is_released(call) &&
+    return !kv_redis_is_before(call, KV_REDIS_8_VERSION) &&
            (kv_redis_is(call, word, "ifeq") || is_negation(call, word) || is_of_digest(call, word));
 }
 
@@ -383,7 +383,7 @@ void kv_redis_translate_setex(struct kv_redis_call *call)
     uint64_t ttl_ms;
     Kv__Put *put;
 
-    if (!read_ttl(call, 2, call->command->name[0] == 's' ? EX : PX, &ttl_ms)) {
+    if (!read_ttl(call, 2, kv_redis_is_variant(call, KV_REDIS_IN_MS) ? PX : EX, &ttl_ms)) {
         return;
     }
     put = ask_put(call, 3);
@@ -457,12 +457,12 @@ static void ask_add(struct kv_redis_call *call, int64_t delta)
 
 void kv_redis_translate_incr(struct kv_redis_call *call)
 {
-    ask_add(call, call->command->name[0] == 'd' ? -1 : 1);
+    ask_add(call, kv_redis_is_variant(call, KV_REDIS_DECREMENTS) ? -1 : 1);
 }
 
 void kv_redis_translate_incrby(struct kv_redis_call *call)
 {
-    const bool is_decrement = call->command->name[0] == 'd';
+    const bool is_decrement = kv_redis_is_variant(call, KV_REDIS_DECREMENTS);
     int64_t delta;
 
     if (!kv_redis_integer(call, 2, &delta)) {
@@ -491,7 +491,7 @@ void kv_redis_translate_incrbyfloat(struct kv_redis_call *call)
     double number;
 
     if (!kv_decimal_is_valid(call->words[delta])) {
-        const bool is_infinite = !kv_redis_is_released(call) &&
+        const bool is_infinite = !kv_redis_is_before(call, KV_REDIS_8_VERSION) &&
                                  kv_redis_parse_double(call->words[delta], &number) &&
                                  isinf(number);
 
@@ -507,7 +507,7 @@ void kv_redis_translate_incrbyfloat(struct kv_redis_call *call)
     }
     add->key = kv_redis_key(call, 1);
     add->delta = kv_redis_bytes(call, delta);
-    if (call->command->name[0] == 'h') {
+    if (kv_redis_is_variant(call, KV_REDIS_OF_HASH)) {
         add->part_case = KV__DECIMAL_ADD__PART_FIELD;
         add->field = kv_redis_bytes(call, 2);
     }

@@ -2,8 +2,6 @@
  */
 #include "proto/redis/data/zset.h"
 
-#include <string.h>
-
 /* ---------------------------------------------------------------- zadd, zincrby */
 
 /* The words before the scores, as bits of call->options. */
@@ -96,7 +94,7 @@ void kv_redis_translate_zadd(struct kv_redis_call *call)
     Kv__ZSetAdd *add;
     size_t n;
 
-    if (call->command->name[1] == 'i') {
+    if (kv_redis_is_variant(call, KV_REDIS_INCREMENTS)) {
         call->options = ADD_INCR;
     } else {
         first = read_add_options(call);
@@ -221,7 +219,7 @@ void kv_redis_translate_zrank(struct kv_redis_call *call)
     if (rank) {
         rank->key = kv_redis_key(call, 1);
         rank->member = kv_redis_bytes(call, 2);
-        rank->descending = strcmp(call->command->name, "zrevrank") == 0;
+        rank->descending = kv_redis_is_variant(call, KV_REDIS_REVERSE);
     }
 }
 
@@ -271,7 +269,7 @@ void kv_redis_translate_zpop(struct kv_redis_call *call)
     pop = kv_redis_ask(call, KV__REQUEST__COMMAND_ZSET_POP, &kv__zset_pop__descriptor);
     if (pop) {
         pop->key = kv_redis_key(call, 1);
-        pop->greatest = strcmp(call->command->name, "zpopmax") == 0;
+        pop->greatest = kv_redis_is_variant(call, KV_REDIS_REVERSE);
         pop->count = count;
     }
 }

@@ -1,8 +1,6 @@
 /* Several sorted sets as one: union, intersection, difference. */
 #include "proto/redis/data/zset.h"
 
-#include <string.h>
-
 /* What a command says behind the keys. */
 struct combine_options {
     uint32_t first, n_keys; /* words */
@@ -20,7 +18,7 @@ static bool has_store(const struct kv_redis_call *call)
 
 static bool is_card(const struct kv_redis_call *call)
 {
-    return strcmp(call->command->name, "zintercard") == 0;
+    return kv_redis_is_variant(call, KV_REDIS_COUNTS);
 }
 
 /* "numkeys key ...": False: answered. */
@@ -77,7 +75,8 @@ static bool read_limit(struct kv_redis_call *call, uint32_t word, uint64_t *ret_
 /* False: answered. */
 static bool read_options(struct kv_redis_call *call, struct combine_options *options)
 {
-    const bool has_scores = call->command->name[1] != 'd' && !is_card(call);
+    const bool has_scores =
+        kv_redis_is_variant(call, KV_REDIS_UNION | KV_REDIS_INTERSECTION) && !is_card(call);
     uint32_t i = options->first + options->n_keys;
 
     while (i < call->n_words) {
@@ -125,7 +124,6 @@ static double *read_weights(struct kv_redis_call *call, const struct combine_opt
 /* zunion, zinter, zdiff, zintercard, and with "store" */
 void kv_redis_translate_zcombine(struct kv_redis_call *call)
 {
-    const char kind = call->command->name[1];
     struct combine_options *options = kv_redis_alloc(call, sizeof *options);
     double *weights = NULL;
     Kv__ZSetCombine *combine;
@@ -148,9 +146,10 @@ void kv_redis_translate_zcombine(struct kv_redis_call *call)
     if (!combine) {
         return;
     }
-    combine->combination = kind == 'u'   ? KV__COMBINATION__COMBINE_UNION
-                           : kind == 'i' ? KV__COMBINATION__COMBINE_INTERSECTION
-                                         : KV__COMBINATION__COMBINE_DIFFERENCE;
+    combine->combination =
+        kv_redis_is_variant(call, KV_REDIS_UNION)          ? KV__COMBINATION__COMBINE_UNION
+        : kv_redis_is_variant(call, KV_REDIS_INTERSECTION) ? KV__COMBINATION__COMBINE_INTERSECTION
+                                                           : KV__COMBINATION__COMBINE_DIFFERENCE;
     combine->aggregate = options->aggregate;
     combine->with_sets = true;
     combine->weights = weights;

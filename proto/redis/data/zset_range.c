@@ -165,12 +165,11 @@ read_span(struct kv_redis_call *call, enum order order, uint32_t min, uint32_t m
     return is_read ? &part->span : NULL;
 }
 
-/* The end of the command's name says it. */
 static enum order order_of(const struct kv_redis_call *call)
 {
-    return strstr(call->command->name, "lex")     ? NAMES
-           : strstr(call->command->name, "score") ? SCORES
-                                                  : RANKS;
+    return kv_redis_is_variant(call, KV_REDIS_BY_LEX)     ? NAMES
+           : kv_redis_is_variant(call, KV_REDIS_BY_SCORE) ? SCORES
+                                                          : RANKS;
 }
 
 /* ---------------------------------------------------------------- zrange and its kin */
@@ -193,7 +192,7 @@ static bool has_store(const struct kv_redis_call *call)
 static bool
 read_range_options(struct kv_redis_call *call, uint32_t first, struct range_options *options)
 {
-    const bool is_general = has_store(call) || strcmp(call->command->name, "zrange") == 0;
+    const bool is_general = kv_redis_is_variant(call, KV_REDIS_ANY_ORDER);
 
     for (uint32_t i = first; i < call->n_words; i++) {
         const bool has_order = options->order != RANKS;
@@ -245,7 +244,7 @@ void kv_redis_translate_zrange(struct kv_redis_call *call)
     }
     *options = (struct range_options){
         .order = order_of(call),
-        .is_descending = strstr(call->command->name, "rev") != NULL,
+        .is_descending = kv_redis_is_variant(call, KV_REDIS_REVERSE),
         .limit = -1,
     };
     if (!read_range_options(call, key + 3, options)) {

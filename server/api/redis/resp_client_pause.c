@@ -41,9 +41,8 @@ static bool counts_as_write(struct kv_resp_server *shared, const struct kv_redis
     if (call->request->command_case == KV__REQUEST__COMMAND_SCRIPT) {
         return script_may_write(shared, call->request->script);
     }
-    return kv_redis_has_flag(call->command, "write") ||
-           call->command->translate == kv_redis_translate_publish ||
-           call->command->translate == kv_redis_translate_pfcount;
+    return kv_redis_has_flag(call->command, KV_REDIS_FLAG_WRITE) ||
+           kv_redis_has_trait(call->command, KV_REDIS_PUBLISHES | KV_REDIS_PAUSES_AS_WRITE);
 }
 
 __attribute__((cold)) static bool has_write(struct kv_resp_server *shared,

@@ -50,38 +50,20 @@ static bool readable_at(const struct kv_redis_user *user, size_t i, Kv__KeyRange
     return kv_spans_range_at(&rights->read_keys, i, ret_range);
 }
 
-static bool is_named(const struct kv_redis_command *command, const char *name)
-{
-    return strcmp(command->name, name) == 0;
-}
-
-static bool publishes(const struct kv_redis_command *command)
-{
-    return is_named(command, "publish") || is_named(command, "spublish");
-}
-
 /* Whether the answer depends on the words and the state alone. A command that waits does not here.
  */
 static bool is_callable(const struct kv_redis_command *command)
 {
-    static const char *const of_front[] = {
-        "cluster|keyslot", "echo", "info", "ping", "select", "time"};
-
-    for (size_t i = 0; i < sizeof of_front / sizeof of_front[0]; i++) {
-        if (is_named(command, of_front[i])) {
-            return true;
-        }
-    }
-    if (strcmp(command->group, "pubsub") == 0) {
-        return publishes(command);
-    }
-    return command->needs == KV_REDIS_NEEDS_GRANTS &&
-           (!kv_redis_has_flag(command, "noscript") || kv_redis_has_flag(command, "blocking"));
+    return kv_redis_has_trait(command, KV_REDIS_IN_SCRIPTS) ||
+           (command->needs == KV_REDIS_NEEDS_GRANTS &&
+            (!kv_redis_has_flag(command, KV_REDIS_FLAG_NOSCRIPT) ||
+             kv_redis_has_flag(command, KV_REDIS_FLAG_BLOCKING)));
 }
 
 static bool awaits_replicas(const struct kv_redis_call *call)
 {
-    return call->command->translate == kv_redis_translate_wait && !kv_redis_is_released(call);
+    return kv_redis_has_trait(call->command, KV_REDIS_AWAITS_REPLICAS) &&
+           !kv_redis_is_before(call, KV_REDIS_8_VERSION);
 }
 
 void kv_script_init_calls(struct kv_script_engine *engine)
@@ -101,16 +83,18 @@ void kv_script_init_calls(struct kv_script_engine *engine)
     engine->client.host = host;
     for (size_t row = 0; (command = kv_redis_command_at(row)); row++) {
         kv_redis_rows_set(&engine->callable, row, is_callable(command));
-        kv_redis_rows_set(
-            &engine->writing, row, kv_redis_has_flag(command, "write") || publishes(command));
+        kv_redis_rows_set(&engine->running, row, kv_redis_has_trait(command, KV_REDIS_RUNS_SCRIPT));
+        kv_redis_rows_set(&engine->writing,
+                          row,
+                          kv_redis_has_flag(command, KV_REDIS_FLAG_WRITE) ||
+                              kv_redis_has_trait(command, KV_REDIS_PUBLISHES));
     }
 }
 
-/* Released versions know the row of SWAPDB, but do not run it. */
 static bool may_call(const struct kv_script_engine *engine, const struct kv_redis_call *call)
 {
     return kv_redis_rows_have(&engine->callable, call->command) &&
-           !(kv_redis_is_released(call) && is_named(call->command, "swapdb"));
+           !kv_redis_is_before(call, call->command->called_since);
 }
 
 /* ---------------------------------------------------------------- the user */
@@ -123,11 +107,8 @@ static bool is_denied(const struct kv_script_engine *engine, const struct kv_red
 /* Otherwise a user could get around "-@scripting" by another protocol. */
 static bool may_run_scripts(const struct kv_script_engine *engine)
 {
-    static const char *const names[] = {
-        "eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"};
-
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        if (!is_denied(engine, kv_redis_command_find(kv_slice_str(names[i])))) {
+    for (size_t i = 0; i < KV_REDIS_COMMANDS_MAX / 64; i++) {
+        if (engine->running.bits[i] & ~engine->denied.bits[i]) {
             return true;
         }
     }
@@ -230,8 +211,7 @@ begin_call(lua_State *lua, struct kv_redis_out *out, struct kv_redis_call *ret_c
 /* Of a call whose row was not found: whether only the number of its words is wrong. */
 static bool is_known(const struct kv_redis_call *call)
 {
-    return call->command &&
-           (call->command->translate != kv_redis_translate_container || call->n_words == 1);
+    return call->command && (!kv_redis_has_parts(call->command) || call->n_words == 1);
 }
 
 /* Finds the command, and checks that the script may call it. Returns the error; NULL: none. */
@@ -263,13 +243,12 @@ static void translate(struct kv_redis_call *call)
 {
     if (call->command->translate == kv_redis_translate_info) {
         kv_redis_write_verbatim(call->out,
-                                kv_slice_str(kv_redis_is_released(call)
+                                kv_slice_str(kv_redis_is_before(call, KV_REDIS_8_VERSION)
                                                  ? INFO(KV_SCRIPT_REDIS_VERSION)
                                                  : INFO(KV_SCRIPT_REDIS_VERSION_11)));
     } else if (awaits_replicas(call)) {
-        kv_redis_write_raw(
-            call->out,
-            kv_slice_str(is_named(call->command, "wait") ? ":0\r\n" : "*2\r\n:0\r\n:0\r\n"));
+        kv_redis_write_raw(call->out,
+                           kv_slice_str(call->n_words == 3 ? ":0\r\n" : "*2\r\n:0\r\n:0\r\n"));
     } else {
         call->command->translate(call);
     }
@@ -281,7 +260,8 @@ static void translate(struct kv_redis_call *call)
 static void charge_matching(const struct kv_redis_call *call, const Kv__Reply *reply)
 {
     const bool is_keys = call->command->translate == kv_redis_translate_keys;
-    const bool matches = is_keys || (call->n_words > 3 && strstr(call->command->name, "scan"));
+    const bool matches =
+        is_keys || (call->n_words > 3 && kv_redis_has_trait(call->command, KV_REDIS_WALKS));
 
     for (uint32_t i = 1; matches && i < call->n_words; i++) {
         if (is_keys || kv_redis_is(call, i - 1, "match")) {

@@ -54,8 +54,8 @@ struct kv_script_engine {
     /* The commands of Redis, without a node. */
     struct kv_redis_host host;
     struct kv_redis_client client;
-    struct kv_redis_rows callable, writing;
-    struct kv_redis_rows denied; /* by `rules` */
+    struct kv_redis_rows callable, writing, running; /* `running`: those that run a script */
+    struct kv_redis_rows denied;                     /* by `rules` */
     char rules[KV_REDIS_RULES_BYTES_MAX + 1];
     struct kv_arena arena; /* of one call, while no script runs; else that of the result */
     struct kv_buf answer;  /* of one call */

@@ -87,6 +87,10 @@ static void test_a_later_rule_overrides(void **state)
     assert_false(allows(*state, "+", "get"));
 }
 
+#define NAME(bit, name) name,
+static const char *const categories[] = {KV_REDIS_CATEGORY_MAP(NAME)};
+#undef NAME
+
 /* The stored text means the same as all rules that were ever added, and stays within its limit. */
 static void test_stored_rules_mean_the_same(void **state)
 {
@@ -109,7 +113,7 @@ static void test_stored_rules_mean_the_same(void **state)
                  " %c%s",
                  i * i % 7 < 2 ? '+' : '-',
                  i % 11 ? kv_redis_command_at(i * 131 % n_rows)->name
-                        : kv_redis_category_at(i / 11 % 21));
+                        : categories[i / 11 % KV_REDIS_CATEGORIES]);
         all.size--;
         assert_int_equal(kv_buf_append(&all, rule, strlen(rule) + 1), 0);
         assert_int_equal(kv_redis_rules_add(stored, kv_slice_str(rule + 1)), 0);
@@ -135,9 +139,9 @@ static void test_rows_with_keys_need_grants(void **state)
         assert_true(command->keys == KV_REDIS_KEYS_NONE || needs_grants ||
                     strcmp(command->name, "sunsubscribe") == 0);
         assert_true(!needs_grants || command->render != kv_redis_render_none ||
-                    command->translate == kv_redis_translate_subscribe);
+                    kv_redis_has_trait(command, KV_REDIS_CHANGES_TOPICS));
         assert_int_equal(command->needs == KV_REDIS_NEEDS_NOTHING,
-                         kv_redis_has_flag(command, "no_auth"));
+                         kv_redis_has_flag(command, KV_REDIS_FLAG_NO_AUTH));
     }
 }
 

@@ -239,7 +239,7 @@ static void calls_never_change(void **state)
     for (size_t row = 0; (command = kv_redis_command_at(row)); row++) {
         if (kv_redis_rows_have(callable, command) && !is_called(command->name) &&
             strcmp(command->name, "swapdb") != 0 &&
-            !(kv_redis_command_since(command) == 11 && strstr(calls_since_11, command->name))) {
+            !(command->since == 11 && strstr(calls_since_11, command->name))) {
             fail_msg("scripts can call %s: this needs a new machine version, and a call here",
                      command->name);
         }
