@@ -6,24 +6,9 @@
 #include <inttypes.h>
 #include <string.h>
 
-/* The first byte of a record that is no key. */
-enum opcode {
-    SLOT_IMPORT = 243, /* of valkey */
-    SLOT_SIZES = 244,
-    MODULE_DATA = 247,
-    IDLE_TIME = 248,
-    FREQUENCY = 249,
-    AUXILIARY = 250,
-    DATABASE_SIZES = 251,
-    EXPIRY_MS = 252,
-    EXPIRY_S = 253,
-    DATABASE = 254,
-    END = 255,
-};
-
 enum {
     MAGIC_BYTES = 9,
-    ENDING_BYTES = 9, /* END and the checksum */
+    ENDING_BYTES = 9, /* the opcode and the checksum */
     MARK_BYTES = 40,  /* that redis-cli leaves after them */
     FIRST_VERSION_WITH_CHECKSUM = 5,
     TYPE_MAX = 127,       /* new types count up from 0, and new opcodes down from 255 */
@@ -230,7 +215,7 @@ static bool has_ending(struct kv_slice last, size_t mark_bytes, uint64_t crc)
     const uint8_t *mark = last.data + last.size - mark_bytes;
     const uint8_t *ending = mark - ENDING_BYTES;
 
-    return ending[0] == END &&
+    return ending[0] == KV_RDB_END &&
            (kv_get_u64(ending + 1) == 0 || crc == kv_rdb_crc(0, kv_slice_of(mark, mark_bytes)));
 }
 
@@ -300,42 +285,43 @@ static void get_record(struct file *file, unsigned first)
     struct kv_rdb_reader *reader = &file->reader;
 
     switch (first) {
-    case SLOT_SIZES:
+    case KV_RDB_SLOT_SIZES:
         kv_rdb_skip_lengths(reader, 3);
         break;
-    case DATABASE_SIZES:
+    case KV_RDB_DATABASE_SIZES:
         file->n_keys_left = kv_rdb_get_length(reader);
         kv_rdb_skip_lengths(reader, 1);
         break;
-    case IDLE_TIME:
+    case KV_RDB_IDLE_TIME:
         kv_rdb_skip_lengths(reader, 1);
         break;
-    case FREQUENCY:
+    case KV_RDB_FREQUENCY:
         kv_rdb_get_bytes(reader, NULL, 1);
         break;
-    case AUXILIARY:
+    case KV_RDB_AUXILIARY:
         kv_rdb_skip_string(reader);
         kv_rdb_skip_string(reader);
         break;
-    case EXPIRY_MS:
-    case EXPIRY_S:
+    case KV_RDB_EXPIRY_MS:
+    case KV_RDB_EXPIRY_S:
         file->key.expires = true;
-        file->key.until_ms = first == EXPIRY_MS ? (int64_t)kv_rdb_get_fixed(reader, 8)
-                                                : (int64_t)kv_rdb_get_fixed(reader, 4) * 1000;
+        file->key.until_ms = first == KV_RDB_EXPIRY_MS
+                                 ? (int64_t)kv_rdb_get_fixed(reader, 8)
+                                 : (int64_t)kv_rdb_get_fixed(reader, 4) * 1000;
         break;
-    case DATABASE:
+    case KV_RDB_DATABASE:
         file->key.database = kv_rdb_get_length(reader);
         break;
     case KV_RDB_LIBRARY:
         get_library(reader);
         break;
-    case MODULE_DATA:
+    case KV_RDB_MODULE_DATA:
         get_module_data(reader);
         break;
     default:
         if (kv_rdb_is_known_type(reader->version, first)) {
             get_key(file, first);
-        } else if (first == SLOT_IMPORT && reader->version >= KV_RDB_VALKEY_9) {
+        } else if (first == KV_RDB_SLOT_IMPORT && reader->version >= KV_RDB_VALKEY_9) {
             /* The file has unfinished copies of another node's keys. */
             kv_rdb_fail(reader, KV_INVALID, "a slot was migrating: SAVE again after the migration");
         } else {
@@ -354,7 +340,7 @@ int kv_rdb_read_file(const struct kv_rdb_visitor *visitor, struct kv_error *ret_
     reader->file = visitor;
     kv_buf_init(&file.name, KV_RDB_PACK_BYTES_MAX);
     get_magic(reader);
-    while ((first = kv_rdb_get_type(reader)) != END && kv_rdb_is_ok(reader)) {
+    while ((first = kv_rdb_get_type(reader)) != KV_RDB_END && kv_rdb_is_ok(reader)) {
         get_record(&file, first);
     }
     if (kv_rdb_is_ok(reader)) {

@@ -39,6 +39,21 @@ enum kv_rdb_type {
     KV_RDB_LIBRARY = 245,
 };
 
+/* The first byte of the other records of a file. */
+enum kv_rdb_opcode {
+    KV_RDB_SLOT_IMPORT = 243, /* of valkey */
+    KV_RDB_SLOT_SIZES = 244,
+    KV_RDB_MODULE_DATA = 247,
+    KV_RDB_IDLE_TIME = 248,
+    KV_RDB_FREQUENCY = 249,
+    KV_RDB_AUXILIARY = 250,
+    KV_RDB_DATABASE_SIZES = 251,
+    KV_RDB_EXPIRY_MS = 252,
+    KV_RDB_EXPIRY_S = 253,
+    KV_RDB_DATABASE = 254,
+    KV_RDB_END = 255,
+};
+
 enum {
     KV_RDB_FOOTER_BYTES = 10, /* of a payload: version and checksum */
     KV_RDB_ID_BYTES = 16,     /* of a stream's entry: two numbers, big endian */

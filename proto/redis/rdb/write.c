@@ -1,23 +1,38 @@
-/* Payloads. Nothing is compressed or packed, except the entries of streams, which have no other
- * form. A redis that loads a payload chooses its own encoding. */
+/* Files and payloads. Nothing is compressed or packed, except the entries of streams, which have no
+ * other form. A redis that loads a value chooses its own encoding. */
+#include "proto/redis/rdb/write.h"
+
 #include "proto/bytes.h"
 #include "proto/redis/rdb/internal.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-/* Of a listpack of a stream: redis's defaults. */
-enum { NODE_ENTRIES = 100, NODE_BYTES = 4096 };
-
-/* Keeps its first error, after which it writes nothing. */
-struct writer {
-    struct kv_buf *out;
-    size_t start; /* of the payload */
-    int status;
-    uint64_t n_packed; /* entries of the listpack that is being written */
+static const struct {
+    const char *name;
+    const char *magic;
+    enum kv_rdb_type expiring_hash, stream;
+} targets[] = {
+    [KV_RDB_FOR_ANY] = {"any", "REDIS0010", KV_RDB_HASH, KV_RDB_STREAM_2},
+    [KV_RDB_FOR_OLDER] = {"older", "REDIS0010", KV_RDB_HASH, KV_RDB_STREAM_2},
+    [KV_RDB_FOR_REDIS] = {"redis", "REDIS0012", KV_RDB_HASH_EXPIRING, KV_RDB_STREAM_3},
+    [KV_RDB_FOR_VALKEY] = {"valkey", "VALKEY080", KV_RDB_HASH_EXPIRING_EARLY, KV_RDB_STREAM_3},
 };
 
-static void put_bytes(struct writer *writer, const void *data, size_t size)
+bool kv_rdb_parse_target(struct kv_slice word, enum kv_rdb_target *ret_target)
+{
+    for (size_t i = 0; i < sizeof targets / sizeof targets[0]; i++) {
+        if (kv_slice_equal(word, kv_slice_str(targets[i].name))) {
+            *ret_target = (enum kv_rdb_target)i;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---------------------------------------------------------------- numbers and strings */
+
+static void put_bytes(struct kv_rdb_writer *writer, const void *data, size_t size)
 {
     if (writer->status == 0 && size > 0) {
         writer->status = kv_buf_append(writer->out, data, size);
@@ -25,7 +40,7 @@ static void put_bytes(struct writer *writer, const void *data, size_t size)
 }
 
 /* Writes a number of 1 to 8 bytes, little endian. */
-static void put_fixed(struct writer *writer, uint64_t number, size_t size)
+static void put_fixed(struct kv_rdb_writer *writer, uint64_t number, size_t size)
 {
     uint8_t bytes[8];
 
@@ -33,13 +48,13 @@ static void put_fixed(struct writer *writer, uint64_t number, size_t size)
     put_bytes(writer, bytes, size);
 }
 
-static void put_long_length(struct writer *writer, uint32_t length)
+static void put_long_length(struct kv_rdb_writer *writer, uint32_t length)
 {
     put_fixed(writer, 0x80, 1);
     put_fixed(writer, __builtin_bswap32(length), 4);
 }
 
-static void put_length(struct writer *writer, uint64_t length)
+void kv_rdb_put_length(struct kv_rdb_writer *writer, uint64_t length)
 {
     if (length < 0x40) {
         put_fixed(writer, length, 1);
@@ -53,43 +68,56 @@ static void put_length(struct writer *writer, uint64_t length)
     }
 }
 
-static void put_string(struct writer *writer, ProtobufCBinaryData string)
+void kv_rdb_put_string(struct kv_rdb_writer *writer, struct kv_slice string)
 {
-    put_length(writer, string.len);
-    put_bytes(writer, string.data, string.len);
+    kv_rdb_put_length(writer, string.size);
+    put_bytes(writer, string.data, string.size);
 }
 
-static int end_payload(struct writer *writer, unsigned version)
+uint8_t *kv_rdb_put_room(struct kv_rdb_writer *writer, size_t size)
 {
-    struct kv_buf *out = writer->out;
+    uint8_t *room = writer->status == 0 ? kv_buf_reserve(writer->out, size) : NULL;
 
-    put_fixed(writer, version, 2);
-    if (writer->status == 0) {
-        put_fixed(writer,
-                  kv_rdb_crc(0, kv_slice_of(out->data + writer->start, out->size - writer->start)),
-                  8);
+    if (room) {
+        writer->out->size += size;
+    } else if (writer->status == 0) {
+        writer->status = KV_NO_MEMORY;
     }
-    if (writer->status != 0) {
-        out->size = writer->start;
+    return room;
+}
+
+/* Adds the bytes of the piece to the checksum. */
+static void update_crc(struct kv_rdb_writer *writer)
+{
+    const struct kv_slice piece = kv_buf_slice(writer->out);
+
+    if (piece.size > writer->start) {
+        writer->crc = kv_rdb_crc(writer->crc, kv_slice_after(piece, writer->start));
+        writer->start = piece.size;
     }
-    return writer->status;
 }
 
 /* ---------------------------------------------------------------- listpacks */
 
-static void end_packed(struct writer *writer, size_t start)
+static void end_packed(struct kv_rdb_writer *writer, size_t start)
 {
     const uint64_t size = writer->out->size - start;
-    /* Seven bits in each byte. From the third byte on, redis needs one more a number earlier. */
-    const size_t n = (size_t)1 + (size > 127) + (size >= 16383) + (size >= 2097151);
+    const bool is_disputed = size == 16383 || size == 2097151;
+    /* Seven bits in each byte. */
+    size_t n = (size_t)1 + (size > 127) + (size > 16383) + (size > 2097151);
 
+    if (writer->target == KV_RDB_FOR_OLDER) {
+        n += is_disputed;
+    } else {
+        writer->n_disputed += is_disputed;
+    }
     for (size_t i = 0; i < n; i++) {
         put_fixed(writer, (size >> 7 * (n - 1 - i) & 0x7f) | (i > 0 ? 0x80 : 0), 1);
     }
     writer->n_packed++;
 }
 
-static void pack_integer(struct writer *writer, uint64_t bits)
+static void pack_integer(struct kv_rdb_writer *writer, uint64_t bits)
 {
     const size_t start = writer->out->size;
 
@@ -102,7 +130,7 @@ static void pack_integer(struct writer *writer, uint64_t bits)
     end_packed(writer, start);
 }
 
-static void pack_string(struct writer *writer, ProtobufCBinaryData string)
+static void pack_string(struct kv_rdb_writer *writer, ProtobufCBinaryData string)
 {
     const size_t start = writer->out->size;
 
@@ -125,13 +153,13 @@ static Kv__StreamId id_of(const Kv__StreamId *id)
     return id ? *id : (Kv__StreamId)KV__STREAM_ID__INIT;
 }
 
-static void put_id(struct writer *writer, const Kv__StreamId *id)
+static void put_id_lengths(struct kv_rdb_writer *writer, const Kv__StreamId *id)
 {
-    put_length(writer, id_of(id).ms);
-    put_length(writer, id_of(id).sequence);
+    kv_rdb_put_length(writer, id_of(id).ms);
+    kv_rdb_put_length(writer, id_of(id).sequence);
 }
 
-static void put_raw_id(struct writer *writer, const Kv__StreamId *id)
+void kv_rdb_put_id(struct kv_rdb_writer *writer, const Kv__StreamId *id)
 {
     put_fixed(writer, __builtin_bswap64(id_of(id).ms), 8);
     put_fixed(writer, __builtin_bswap64(id_of(id).sequence), 8);
@@ -143,7 +171,7 @@ static int compare_names(ProtobufCBinaryData a, ProtobufCBinaryData b)
 }
 
 static void
-pack_entry(struct writer *writer, const Kv__StreamEntry *entry, const Kv__StreamEntry *first)
+pack_entry(struct kv_rdb_writer *writer, const Kv__StreamEntry *entry, const Kv__StreamEntry *first)
 {
     const uint64_t n_before = writer->n_packed;
     bool shares = entry->n_pairs == first->n_pairs;
@@ -163,27 +191,13 @@ pack_entry(struct writer *writer, const Kv__StreamEntry *entry, const Kv__Stream
     pack_integer(writer, writer->n_packed - n_before);
 }
 
-/* Returns how many entries from this one on share a listpack. */
-static size_t count_node(const Kv__StreamContent *stream, size_t first)
-{
-    size_t n = 0;
-
-    for (size_t bytes = 0; first + n < stream->n_entries && n < NODE_ENTRIES && bytes < NODE_BYTES;
-         n++) {
-        for (size_t i = 0; i < stream->entries[first + n]->n_pairs; i++) {
-            bytes += stream->entries[first + n]->pairs[i].len;
-        }
-    }
-    return n;
-}
-
-static void put_node(struct writer *writer, Kv__StreamEntry *const *entries, size_t n)
+void kv_rdb_put_node(struct kv_rdb_writer *writer, Kv__StreamEntry *const *entries, size_t n)
 {
     const Kv__StreamEntry *first = entries[0];
     size_t start;
 
-    put_length(writer, KV_RDB_ID_BYTES);
-    put_raw_id(writer, first->id);
+    kv_rdb_put_length(writer, KV_RDB_ID_BYTES);
+    kv_rdb_put_id(writer, first->id);
     /* The length of the string and the head of the listpack are filled in below. */
     put_long_length(writer, 0);
     start = writer->out->size;
@@ -212,6 +226,191 @@ static void put_node(struct writer *writer, Kv__StreamEntry *const *entries, siz
     }
 }
 
+void kv_rdb_put_stream(struct kv_rdb_writer *writer, const struct kv_rdb_stream *stream)
+{
+    kv_rdb_put_length(writer, stream->length);
+    put_id_lengths(writer, stream->last_id);
+    put_id_lengths(writer, stream->first_id);
+    put_id_lengths(writer, stream->max_deleted_id);
+    kv_rdb_put_length(writer, stream->entries_added);
+    kv_rdb_put_length(writer, stream->n_groups);
+}
+
+void kv_rdb_put_group(struct kv_rdb_writer *writer,
+                      const Kv__StreamGroup *group,
+                      uint64_t n_pending)
+{
+    kv_rdb_put_string(writer, kv_slice_of_proto(group->name));
+    put_id_lengths(writer, group->last_id);
+    kv_rdb_put_length(writer, (uint64_t)group->entries_read);
+    kv_rdb_put_length(writer, n_pending);
+}
+
+void kv_rdb_put_pending(struct kv_rdb_writer *writer, const Kv__StreamPending *pending)
+{
+    kv_rdb_put_id(writer, pending->id);
+    put_fixed(writer, (uint64_t)pending->delivered_ms, 8);
+    kv_rdb_put_length(writer, pending->deliveries);
+}
+
+void kv_rdb_put_consumer(struct kv_rdb_writer *writer,
+                         const Kv__StreamConsumer *consumer,
+                         uint64_t n_pending)
+{
+    kv_rdb_put_string(writer, kv_slice_of_proto(consumer->name));
+    put_fixed(writer, (uint64_t)consumer->seen_ms, 8);
+    if (kv_rdb_target_has_times(writer->target)) {
+        put_fixed(writer, (uint64_t)consumer->active_ms, 8);
+    }
+    kv_rdb_put_length(writer, n_pending);
+}
+
+/* ---------------------------------------------------------------- the other types */
+
+static enum kv_rdb_type type_of(const struct kv_rdb_writer *writer, const struct kv_rdb_head *head)
+{
+    switch (head->type) {
+    case KV__TYPE__TYPE_LIST:
+        return KV_RDB_LIST;
+    case KV__TYPE__TYPE_SET:
+        return KV_RDB_SET;
+    case KV__TYPE__TYPE_ZSET:
+        return KV_RDB_ZSET;
+    case KV__TYPE__TYPE_HASH:
+        return head->earliest_ms ? targets[writer->target].expiring_hash : KV_RDB_HASH;
+    case KV__TYPE__TYPE_STREAM:
+        return targets[writer->target].stream;
+    default:
+        return KV_RDB_STRING;
+    }
+}
+
+/* In a file, the name of the key lies between the type and the rest. NULL: in a payload. */
+static void
+put_head(struct kv_rdb_writer *writer, const struct kv_rdb_head *head, const struct kv_slice *name)
+{
+    const enum kv_rdb_type type = type_of(writer, head);
+
+    put_fixed(writer, type, 1);
+    if (name) {
+        kv_rdb_put_string(writer, *name);
+    }
+    writer->earliest_ms = head->earliest_ms;
+    if (type == KV_RDB_HASH_EXPIRING) {
+        put_fixed(writer, head->earliest_ms, 8);
+    }
+    kv_rdb_put_length(writer, head->count);
+}
+
+void kv_rdb_put_field(struct kv_rdb_writer *writer,
+                      struct kv_slice name,
+                      struct kv_slice value,
+                      uint64_t until_ms)
+{
+    if (writer->earliest_ms && writer->target == KV_RDB_FOR_REDIS) {
+        kv_rdb_put_length(writer, until_ms ? until_ms - writer->earliest_ms + 1 : 0);
+    }
+    kv_rdb_put_string(writer, name);
+    kv_rdb_put_string(writer, value);
+    if (writer->earliest_ms && writer->target == KV_RDB_FOR_VALKEY) {
+        put_fixed(writer, until_ms ? until_ms : UINT64_MAX, 8);
+    }
+}
+
+void kv_rdb_put_member(struct kv_rdb_writer *writer, struct kv_slice member, double score)
+{
+    uint64_t bits;
+
+    memcpy(&bits, &score, sizeof bits);
+    kv_rdb_put_string(writer, member);
+    put_fixed(writer, bits, 8);
+}
+
+/* ---------------------------------------------------------------- files */
+
+void kv_rdb_begin_piece(struct kv_rdb_writer *writer, struct kv_buf *out)
+{
+    writer->out = out;
+    writer->start = out->size;
+}
+
+int kv_rdb_end_piece(struct kv_rdb_writer *writer)
+{
+    update_crc(writer);
+    return writer->status;
+}
+
+void kv_rdb_put_magic(struct kv_rdb_writer *writer)
+{
+    put_bytes(writer, targets[writer->target].magic, strlen(targets[writer->target].magic));
+}
+
+void kv_rdb_put_library(struct kv_rdb_writer *writer, struct kv_slice code)
+{
+    put_fixed(writer, KV_RDB_LIBRARY, 1);
+    kv_rdb_put_string(writer, code);
+}
+
+void kv_rdb_put_note(struct kv_rdb_writer *writer, const char *name, const char *text)
+{
+    put_fixed(writer, KV_RDB_AUXILIARY, 1);
+    kv_rdb_put_string(writer, kv_slice_str(name));
+    kv_rdb_put_string(writer, kv_slice_str(text));
+}
+
+void kv_rdb_put_key(struct kv_rdb_writer *writer,
+                    const struct kv_rdb_key *key,
+                    const struct kv_rdb_head *head)
+{
+    if (key->database != writer->database) {
+        writer->database = key->database;
+        put_fixed(writer, KV_RDB_DATABASE, 1);
+        kv_rdb_put_length(writer, key->database);
+    }
+    if (key->expires) {
+        put_fixed(writer, KV_RDB_EXPIRY_MS, 1);
+        put_fixed(writer, (uint64_t)key->until_ms, 8);
+    }
+    put_head(writer, head, &key->name);
+}
+
+void kv_rdb_put_end(struct kv_rdb_writer *writer)
+{
+    put_fixed(writer, KV_RDB_END, 1);
+    update_crc(writer);
+    put_fixed(writer, writer->crc, 8);
+}
+
+/* ---------------------------------------------------------------- payloads */
+
+static int end_payload(struct kv_rdb_writer *writer, unsigned version)
+{
+    const size_t start = writer->start;
+
+    put_fixed(writer, version, 2);
+    update_crc(writer);
+    put_fixed(writer, writer->crc, 8);
+    if (writer->status != 0) {
+        writer->out->size = start;
+    }
+    return writer->status;
+}
+
+/* Returns how many entries from this one on share a listpack. */
+static size_t count_node(const Kv__StreamContent *stream, size_t first)
+{
+    size_t n = 0;
+
+    for (size_t bytes = 0;
+         first + n < stream->n_entries && n < KV_RDB_NODE_ENTRIES && bytes < KV_RDB_NODE_BYTES;
+         n++) {
+        for (size_t i = 0; i < stream->entries[first + n]->n_pairs; i++) {
+            bytes += stream->entries[first + n]->pairs[i].len;
+        }
+    }
+    return n;
+}
+
 /* A pending entry with its position by id. */
 struct share {
     const Kv__StreamPending *pending;
@@ -228,7 +427,7 @@ static int compare_shares(const void *a, const void *b)
 }
 
 /* The consumers ascend by name. */
-static void put_consumers(struct writer *writer, const Kv__StreamGroup *group)
+static void put_consumers(struct kv_rdb_writer *writer, const Kv__StreamGroup *group)
 {
     struct share *shares = calloc(group->n_pending + 1, sizeof *shares);
     size_t at = 0;
@@ -241,7 +440,7 @@ static void put_consumers(struct writer *writer, const Kv__StreamGroup *group)
         shares[i] = (struct share){group->pending[i], i};
     }
     qsort(shares, group->n_pending, sizeof *shares, compare_shares);
-    put_length(writer, group->n_consumers);
+    kv_rdb_put_length(writer, group->n_consumers);
     for (size_t i = 0; i < group->n_consumers; i++) {
         const Kv__StreamConsumer *consumer = group->consumers[i];
         size_t end = at;
@@ -250,121 +449,104 @@ static void put_consumers(struct writer *writer, const Kv__StreamGroup *group)
                compare_names(shares[end].pending->consumer, consumer->name) == 0) {
             end++;
         }
-        put_string(writer, consumer->name);
-        put_fixed(writer, (uint64_t)consumer->seen_ms, 8);
-        put_length(writer, end - at);
+        kv_rdb_put_consumer(writer, consumer, end - at);
         for (; at < end; at++) {
-            put_raw_id(writer, shares[at].pending->id);
+            kv_rdb_put_id(writer, shares[at].pending->id);
         }
     }
     free(shares);
 }
 
-static void put_group(struct writer *writer, const Kv__StreamGroup *group)
-{
-    put_string(writer, group->name);
-    put_id(writer, group->last_id);
-    put_length(writer, (uint64_t)group->entries_read);
-    put_length(writer, group->n_pending);
-    for (size_t i = 0; i < group->n_pending; i++) {
-        put_raw_id(writer, group->pending[i]->id);
-        put_fixed(writer, (uint64_t)group->pending[i]->delivered_ms, 8);
-        put_length(writer, group->pending[i]->deliveries);
-    }
-    put_consumers(writer, group);
-}
-
 /* The form of redis 7.0 lacks only the time at which a consumer last got an entry. */
-static void put_stream(struct writer *writer, const Kv__StreamContent *stream)
+static void put_whole_stream(struct kv_rdb_writer *writer, const Kv__StreamContent *stream)
 {
-    size_t n_nodes = 0;
+    struct kv_rdb_head head = {.type = KV__TYPE__TYPE_STREAM};
 
     for (size_t i = 0; i < stream->n_entries; i += count_node(stream, i)) {
-        n_nodes++;
+        head.count++;
     }
-    put_fixed(writer, KV_RDB_STREAM_2, 1);
-    put_length(writer, n_nodes);
+    put_head(writer, &head, NULL);
     for (size_t i = 0, n; i < stream->n_entries; i += n) {
         n = count_node(stream, i);
-        put_node(writer, stream->entries + i, n);
+        kv_rdb_put_node(writer, stream->entries + i, n);
     }
-    put_length(writer, stream->n_entries);
-    put_id(writer, stream->last_id);
-    put_id(writer, stream->n_entries > 0 ? stream->entries[0]->id : NULL);
-    put_id(writer, stream->max_deleted_id);
-    put_length(writer, stream->entries_added);
-    put_length(writer, stream->n_groups);
+    kv_rdb_put_stream(writer,
+                      &(struct kv_rdb_stream){
+                          .length = stream->n_entries,
+                          .first_id = stream->n_entries > 0 ? stream->entries[0]->id : NULL,
+                          .last_id = stream->last_id,
+                          .max_deleted_id = stream->max_deleted_id,
+                          .entries_added = stream->entries_added,
+                          .n_groups = stream->n_groups,
+                      });
     for (size_t i = 0; i < stream->n_groups; i++) {
-        put_group(writer, stream->groups[i]);
+        const Kv__StreamGroup *group = stream->groups[i];
+
+        kv_rdb_put_group(writer, group, group->n_pending);
+        for (size_t k = 0; k < group->n_pending; k++) {
+            kv_rdb_put_pending(writer, group->pending[k]);
+        }
+        put_consumers(writer, group);
     }
 }
 
-/* ---------------------------------------------------------------- the other types */
-
 /* Returns the version that the hash needs. */
-static unsigned put_hash(struct writer *writer, const Kv__Content *hash)
+static unsigned put_whole_hash(struct kv_rdb_writer *writer, const Kv__Content *hash)
 {
-    uint64_t earliest_ms = 0;
+    struct kv_rdb_head head = {.type = KV__TYPE__TYPE_HASH, .count = hash->n_fields};
 
     for (size_t i = 0; i < hash->n_fields; i++) {
         const uint64_t until_ms = hash->fields[i]->until_ms;
 
-        if (until_ms > 0 && (earliest_ms == 0 || until_ms < earliest_ms)) {
-            earliest_ms = until_ms;
+        if (until_ms > 0 && (head.earliest_ms == 0 || until_ms < head.earliest_ms)) {
+            head.earliest_ms = until_ms;
         }
     }
-    put_fixed(writer, earliest_ms ? KV_RDB_HASH_EXPIRING : KV_RDB_HASH, 1);
-    put_fixed(writer, earliest_ms, earliest_ms ? 8 : 0);
-    put_length(writer, hash->n_fields);
+    writer->target = KV_RDB_FOR_REDIS;
+    put_head(writer, &head, NULL);
     for (size_t i = 0; i < hash->n_fields; i++) {
         const Kv__FieldContent *field = hash->fields[i];
 
-        if (earliest_ms) {
-            put_length(writer, field->until_ms ? field->until_ms - earliest_ms + 1 : 0);
-        }
-        put_string(writer, field->name);
-        put_string(writer, field->value);
+        kv_rdb_put_field(writer,
+                         kv_slice_of_proto(field->name),
+                         kv_slice_of_proto(field->value),
+                         field->until_ms);
     }
-    return earliest_ms ? KV_RDB_REDIS_7_4 : KV_RDB_REDIS_5;
-}
-
-static void put_zset(struct writer *writer, const Kv__Content *zset)
-{
-    put_fixed(writer, KV_RDB_ZSET, 1);
-    put_length(writer, zset->n_members);
-    for (size_t i = 0; i < zset->n_members; i++) {
-        uint64_t bits;
-
-        memcpy(&bits, &zset->members[i]->score, sizeof bits);
-        put_string(writer, zset->members[i]->member);
-        put_fixed(writer, bits, 8);
-    }
+    return head.earliest_ms ? KV_RDB_REDIS_7_4 : KV_RDB_REDIS_5;
 }
 
 int kv_rdb_write_value(const Kv__Content *content, struct kv_buf *out)
 {
-    struct writer writer = {.out = out, .start = out->size};
+    struct kv_rdb_writer writer = {.target = KV_RDB_FOR_OLDER, .out = out, .start = out->size};
+    struct kv_rdb_head head = {.type = content->type};
 
     switch (content->type) {
     case KV__TYPE__TYPE_STRING:
-        put_fixed(&writer, KV_RDB_STRING, 1);
-        put_string(&writer, content->value);
+        head.count = content->value.len;
+        put_head(&writer, &head, NULL);
+        put_bytes(&writer, content->value.data, content->value.len);
         return end_payload(&writer, KV_RDB_REDIS_5);
     case KV__TYPE__TYPE_LIST:
     case KV__TYPE__TYPE_SET:
-        put_fixed(&writer, content->type == KV__TYPE__TYPE_LIST ? KV_RDB_LIST : KV_RDB_SET, 1);
-        put_length(&writer, content->n_elements);
+        head.count = content->n_elements;
+        put_head(&writer, &head, NULL);
         for (size_t i = 0; i < content->n_elements; i++) {
-            put_string(&writer, content->elements[i]);
+            kv_rdb_put_string(&writer, kv_slice_of_proto(content->elements[i]));
         }
         return end_payload(&writer, KV_RDB_REDIS_5);
     case KV__TYPE__TYPE_HASH:
-        return end_payload(&writer, put_hash(&writer, content));
+        return end_payload(&writer, put_whole_hash(&writer, content));
     case KV__TYPE__TYPE_ZSET:
-        put_zset(&writer, content);
+        head.count = content->n_members;
+        put_head(&writer, &head, NULL);
+        for (size_t i = 0; i < content->n_members; i++) {
+            kv_rdb_put_member(&writer,
+                              kv_slice_of_proto(content->members[i]->member),
+                              content->members[i]->score);
+        }
         return end_payload(&writer, KV_RDB_REDIS_5);
     case KV__TYPE__TYPE_STREAM:
-        put_stream(&writer, content->stream);
+        put_whole_stream(&writer, content->stream);
         return end_payload(&writer, KV_RDB_REDIS_7_0);
     default:
         return KV_UNSUPPORTED;
@@ -373,12 +555,10 @@ int kv_rdb_write_value(const Kv__Content *content, struct kv_buf *out)
 
 int kv_rdb_write_libraries(const struct kv_slice *codes, size_t n, struct kv_buf *out)
 {
-    struct writer writer = {.out = out, .start = out->size};
+    struct kv_rdb_writer writer = {.out = out, .start = out->size};
 
     for (size_t i = 0; i < n; i++) {
-        put_fixed(&writer, KV_RDB_LIBRARY, 1);
-        put_length(&writer, codes[i].size);
-        put_bytes(&writer, codes[i].data, codes[i].size);
+        kv_rdb_put_library(&writer, codes[i]);
     }
     return end_payload(&writer, KV_RDB_REDIS_7_0);
 }
