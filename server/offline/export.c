@@ -6,6 +6,7 @@
 #include "raft/members/meta.h"
 #include "server/machine/commands/shards/slots.h"
 #include "server/machine/machine.h"
+#include "server/machine/rdb_export.h"
 #include "server/offline/backup.h"
 #include "server/offline/read_only.h"
 #include "server/offline/state.h"
@@ -15,13 +16,18 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 
 static const char usage[] =
-    "Usage: kvd export FILE|DIR [--prefix P]\n\n"
+    "Usage: kvd export FILE|DIR [--prefix P] [--rdb] [--rdb-target any|older|redis|valkey]\n\n"
     "Prints the keys of a backup, or of the data directory of a node that has stopped, as lines "
     "that\n"
     "`kvctl import --lines` reads. It needs as much memory as the node, and changes no "
     "file.\n\n"
+    "With --rdb it prints an RDB file for both Redis and Valkey, which lacks the TTLs of hash\n"
+    "fields. The targets redis and valkey have them. The target older is for servers before Redis\n"
+    "8.8 and Valkey 9.1, which read some streams differently. Standard error names what is left\n"
+    "out.\n\n"
     "Exit codes: 0 done; 1 usage; 2 it cannot be read or written; 3 the node is running; 4 it "
     "needs "
     "a newer\n"
@@ -566,6 +572,53 @@ static int export_all(struct kv_machine *machine, const char *prefix, struct kv_
     return status;
 }
 
+/* ---------------------------------------------------------------- as an RDB file */
+
+static int
+print_pieces(struct kv_rdb_export *rdb, struct kv_machine *machine, struct kv_error *ret_error)
+{
+    struct kv_buf piece;
+    int status = 0;
+
+    kv_buf_init(&piece, KV_NET_ANSWER_BYTES_MAX);
+    while (status == 0 && !kv_rdb_export_report(rdb)->is_complete) {
+        kv_buf_clear(&piece);
+        status = kv_rdb_export_next(rdb, machine, &piece, ret_error);
+        if (status == 0 &&
+            (fwrite(piece.data, 1, piece.size, stdout) != piece.size || fflush(stdout) != 0)) {
+            status = kv_error_set(ret_error, KV_IO, "cannot write the output");
+        }
+    }
+    kv_buf_deinit(&piece);
+    return status;
+}
+
+static int export_rdb(struct kv_machine *machine,
+                      const char *prefix,
+                      enum kv_rdb_target target,
+                      struct kv_error *ret_error)
+{
+    const struct kv_rdb_export_options options = {
+        .target = target, .prefix = kv_slice_str(prefix), .unix_ms = (uint64_t)time(NULL) * 1000};
+    const struct kv_rdb_export_report *report;
+    struct kv_rdb_export *rdb;
+    int status = kv_rdb_export_open(&options, &rdb);
+
+    if (status != 0) {
+        return kv_error_set(ret_error, status, "no memory");
+    }
+    status = print_pieces(rdb, machine, ret_error);
+    report = kv_rdb_export_report(rdb);
+    if (status == 0 && report->left_out[0]) {
+        (void)fprintf(stderr,
+                      "kvd export: left out %s%s\n",
+                      report->left_out,
+                      report->needs_target ? ". --rdb-target chooses a format" : "");
+    }
+    kv_rdb_export_close(rdb);
+    return status;
+}
+
 /* ---------------------------------------------------------------- where they are */
 
 static int
@@ -616,7 +669,8 @@ static int load(const char *path, struct kv_machine **ret_machine, struct kv_err
 
 int kv_export_main(int argc, char *const *argv)
 {
-    const char *path = NULL, *prefix = "";
+    const char *path = NULL, *prefix = "", *target_name = NULL;
+    enum kv_rdb_target target = KV_RDB_FOR_ANY;
     struct kv_machine *machine = NULL;
     struct kv_error error = {0};
     int status;
@@ -626,6 +680,10 @@ int kv_export_main(int argc, char *const *argv)
 
         if (value) {
             prefix = value;
+        } else if ((value = kv_offline_option(argc, argv, &i, "rdb-target"))) {
+            target_name = value;
+        } else if (strcmp(argv[i], "--rdb") == 0) {
+            target_name = target_name ? target_name : "any";
         } else if (strcmp(argv[i], "--help") == 0) {
             fputs(usage, stdout);
             return 0;
@@ -636,14 +694,16 @@ int kv_export_main(int argc, char *const *argv)
             path = argv[i];
         }
     }
-    if (!path || strlen(prefix) > KV_LONG_KEY_BYTES_MAX) {
+    if (!path || strlen(prefix) > KV_LONG_KEY_BYTES_MAX ||
+        (target_name && !kv_rdb_parse_target(kv_slice_str(target_name), &target))) {
         fputs(usage, stderr);
         return kv_offline_exit_code(KV_INVALID);
     }
     status = load(path, &machine, &error);
     status = status ? status : check_shard(machine, &error);
     if (status == 0) {
-        status = export_all(machine, prefix, &error);
+        status = target_name ? export_rdb(machine, prefix, target, &error)
+                             : export_all(machine, prefix, &error);
     }
     kv_machine_close(machine);
     if (status != 0) {
