@@ -193,6 +193,11 @@ void kv_machine_reader_close(struct kv_machine *machine, struct kv_machine_reade
     free(reader);
 }
 
+struct kv_machine *kv_machine_reader_machine(struct kv_machine_reader *reader)
+{
+    return &reader->machine;
+}
+
 void kv_machine_reader_read(struct kv_machine_reader *reader,
                             const Kv__Request *request,
                             kv_machine_reply_fn fn,

@@ -33,6 +33,8 @@ void kv_machine_reader_set_time(struct kv_machine_reader *reader, int64_t now_ms
 void kv_machine_reader_stop(struct kv_machine_reader *reader);
 /* Core thread, when nobody reads any more. Takes NULL. */
 void kv_machine_reader_close(struct kv_machine *machine, struct kv_machine_reader *reader);
+/* Returns its keys, leases' deadlines, scripts and settings, for one thread that walks them. */
+struct kv_machine *kv_machine_reader_machine(struct kv_machine_reader *reader);
 /* Any one thread. The request is one that it can. */
 void kv_machine_reader_read(struct kv_machine_reader *reader,
                             const Kv__Request *request,

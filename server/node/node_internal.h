@@ -730,6 +730,8 @@ void kv_node_long_read_close(struct kv_node *node);
 
 /* --- node_view.c --- */
 struct kv_machine_reader;
+/* Checks the next read of a view with `scan`. False: the op has failed. */
+bool kv_node_may_scan(struct kv_node *node, struct kv_op *op);
 /* Returns a reader of node->machine: that of the op's view, or a new one. KV_NO_MEMORY. */
 int kv_node_reader_open(struct kv_node *node,
                         const struct kv_op *op,

@@ -13,6 +13,7 @@
 #include "server/machine/memory.h"
 #include "server/machine/reader.h"
 #include "server/node/node_internal.h"
+#include "server/node/view.h"
 
 #include <stdlib.h>
 
@@ -71,10 +72,31 @@ static void on_reply(void *arg, Kv__Reply *reply)
     }
 }
 
+static bool is_scan(const struct kv_op *op)
+{
+    return op && op->view && op->view->scan;
+}
+
+/* A scan does not pause, because it could not begin again. */
+static void scan(struct kv_node_long_read *read)
+{
+    const struct kv_view *view = read->rendered->view;
+    const uint64_t room = kv_budget_room();
+
+    (void)kv_fiber_allow(0);
+    kv_buf_init(&read->reply, room < KV_NET_ANSWER_BYTES_MAX ? room : KV_NET_ANSWER_BYTES_MAX);
+    view->scan(view->scan_arg, kv_machine_reader_machine(read->reader), &read->reply);
+    read->has_memory = true;
+}
+
 static void read_all(void *arg)
 {
     struct kv_node_long_read *read = arg;
 
+    if (is_scan(read->rendered)) {
+        scan(read);
+        return;
+    }
     (void)kv_fiber_allow(KV_READ_SLICE_STEPS);
     read->unpacked = kv__request__unpack(NULL, read->request_size, read->request);
     if (read->unpacked) {
@@ -330,7 +352,7 @@ void kv_node_long_reads_turn(struct kv_node *node)
             node->again = true;
             return;
         }
-        if (!start(node, op)) {
+        if ((!is_scan(op) || kv_node_may_scan(node, op)) && !start(node, op)) {
             kv_node_fail(node, op, KV_BUSY, "no memory for a long read now");
         }
     }

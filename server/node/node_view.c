@@ -17,6 +17,19 @@ static struct kv_machine_reader *take_reader(struct kv_node *node, struct kv_vie
     return reader;
 }
 
+bool kv_node_may_scan(struct kv_node *node, struct kv_op *op)
+{
+    if (op->view->machine && !op->view->reader) {
+        kv_node_fail(node,
+                     op,
+                     KV_BUSY,
+                     "the node has dropped the view, since too much has changed meanwhile: read "
+                     "faster, or export a backup");
+        return false;
+    }
+    return kv_node_permits(node, op);
+}
+
 int kv_node_reader_open(struct kv_node *node,
                         const struct kv_op *op,
                         struct kv_machine_reader **ret_reader)
@@ -40,13 +53,15 @@ void kv_node_reader_close(struct kv_node *node,
                           struct kv_machine *machine,
                           struct kv_machine_reader *reader)
 {
+    if (view) {
+        view->machine = machine;
+    }
     if (!view || node->n_kept_views == KEPT_VIEWS_MAX) {
         kv_machine_reader_close(machine, reader);
         kv_node_view_closed(node, machine);
         return;
     }
     atomic_fetch_add(&view->n_holders, 1);
-    view->machine = machine;
     view->reader = reader;
     kv_dlist_append(&node->kept_views, &view->link);
     node->n_kept_views++;
