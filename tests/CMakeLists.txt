@@ -227,7 +227,7 @@ set_property(TEST
     integration/alerts integration/answers integration/crash_loop integration/dynamodb_storage integration/etcd_large
     integration/inspect integration/kvctl_files integration/kvctl_users integration/move_newest integration/overload
     integration/redis_expiry integration/redis_large integration/redis_long_strings integration/redis_newest
-    integration/redis_script_sizes integration/redis_sizes integration/redis_types integration/released
+    integration/redis_rdb integration/redis_script_sizes integration/redis_sizes integration/redis_types integration/released
     integration/released_sizes integration/shard_backups integration/snapshots integration/work
     memory/dynamodb_memory memory/floods memory/large_commands memory/memory memory/resharding memory/sizes
     property/machine_packing_test property/machine_snapshot_damage_test property/raft_snapshot_crash_test

@@ -20,6 +20,7 @@
 #include "proto/kv.pb-c.h"
 #include "proto/redis/admin/tracking.h"
 #include "proto/redis/limits.h"
+#include "proto/redis/rdb/write.h"
 
 #include <stdatomic.h>
 
@@ -143,6 +144,13 @@ enum kv_redis_replies { KV_REDIS_REPLIES_ON, KV_REDIS_REPLIES_OFF, KV_REDIS_REPL
 /* As CLIENT UNBLOCK has asked. */
 enum kv_redis_unblock { KV_REDIS_STAYS_BLOCKED, KV_REDIS_UNBLOCK_TIMEOUT, KV_REDIS_UNBLOCK_ERROR };
 
+/* As REPLCONF has said. */
+struct kv_redis_replconf {
+    bool takes_mark; /* a mark may end the file, in place of a size before it */
+    bool only_file;  /* the client is no replica */
+    bool only_functions;
+};
+
 enum kv_redis_topic_kind { KV_REDIS_CHANNEL, KV_REDIS_PATTERN, KV_REDIS_SHARD, KV_REDIS_KINDS };
 
 /* What a connection remembers between its commands. Others read the atomic fields, and under the
@@ -168,6 +176,7 @@ struct kv_redis_client {
     _Atomic uint8_t protocol;  /* 2 or 3 */
     _Atomic uint8_t database;
     enum kv_redis_replies replies;
+    struct kv_redis_replconf replconf;
     bool closes;                           /* when the answers have left */
     _Atomic bool is_killed;                /* by CLIENT KILL: its thread closes it */
     _Atomic bool is_blocked;               /* a pop waits */
@@ -349,6 +358,13 @@ bool kv_redis_monitor_goes_on(struct kv_redis_client *client, struct kv_redis_ou
 int kv_redis_monitor_take(struct kv_redis_client *client,
                           size_t unread_bytes,
                           struct kv_buf *to) KV_MUST_CHECK;
+
+/* --- sync.c, config.c --- */
+
+/* Tells whether a call with a request is SYNC. */
+bool kv_redis_is_sync(const struct kv_redis_call *call);
+/* Returns what CONFIG SET rdb-target has chosen. Takes the host's lock. */
+enum kv_rdb_target kv_redis_rdb_target(struct kv_redis_host *host);
 
 /* --- cluster.c --- */
 

@@ -84,6 +84,7 @@
     X(SELECTS)         /* it changes the connection's database */                                  \
     X(LISTS_SLOT)      /* it counts or lists the keys of a slot */                                 \
     X(AWAITS_REPLICAS)                                                                             \
+    X(TRANSFERS_RDB)   /* redis-cli --rdb sends it */                                              \
     X(WALKS)           /* its first word after a key is a cursor */                                \
     X(IN_BACKGROUND)   /* it answers at its deadline, and goes on */
 /* clang-format on */

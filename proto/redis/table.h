@@ -391,7 +391,7 @@
     X("renamenx", 3, "generic", WRITE | FAST, GRANTS, TWO, rename, renamenx, RENDER,               \
       .variant = IF_ABSENT, .first_key = TAKES, .other_keys = OW | INSERT)                         \
     X("replconf", -1, "server", ADMIN | NOSCRIPT | LOADING | STALE | ALLOW_BUSY,                   \
-      OPERATE, NONE, replicaof, none, ERROR)                                                       \
+      LOGIN, NONE, replconf, none, ERROR, .traits = TRANSFERS_RDB)                                 \
     X("replicaof", 3, "server", REPLICA, OPERATE, NONE, replicaof, none, ERROR)                    \
     X("reset", 1, "connection", ALWAYS, NOTHING, NONE, reset, none, ERROR,                         \
       .traits = RUNS_IN_MULTI | RUNS_SUBSCRIBED)                                                   \
@@ -494,7 +494,7 @@
       .traits = RUNS_ALONE | LEAVES_DATABASE, .also_in = AT_KEYSPACE | AT_DANGEROUS,               \
       .called_since = 11)                                                                          \
     X("sync", 1, "server", ADMIN | NOSCRIPT | NO_ASYNC_LOADING | NO_MULTI,                         \
-      OPERATE, NONE, replicaof, none, ERROR)                                                       \
+      GRANTS, NONE, sync, sync, ERROR, .traits = TRANSFERS_RDB)                                    \
     X("time", 1, "server", LOADING | STALE | FAST, LOGIN, NONE, time, none, ERROR,                 \
       .traits = IN_SCRIPTS)                                                                        \
     X("touch", -2, "generic", READONLY | FAST, GRANTS, ALL, exists, exists, ERROR,                 \

@@ -25,6 +25,7 @@ enum kind {
     POLICY,
     EVENTS,
     /* The node's. */
+    RDB_TARGET,
     SLOWER_THAN,
     REQUEST_ABOVE,
     REPLY_ABOVE,
@@ -97,6 +98,7 @@ static const struct setting settings[] = {
     {"port", "", PORT},
     {"protected-mode", "no", TRUTH},
     {"proto-max-bulk-len", "", VALUE_LIMIT},
+    {"rdb-target", "any", RDB_TARGET},
     {"rdbcompression", "yes", TRUTH},
     {"repl-backlog-size", "1048576", NUMBER},
     {"repl-ping-replica-period", "10", NUMBER},
@@ -427,9 +429,13 @@ static const char *find_share_fault(struct kv_slice value)
 static const char *find_fault(const struct kv_redis_call *call, uint32_t word, size_t row)
 {
     const struct kv_slice value = call->words[word + 1];
+    enum kv_rdb_target target;
     uint64_t bytes;
 
     switch (settings[row].kind) {
+    case RDB_TARGET:
+        return kv_rdb_parse_target(value, &target) ? NULL
+                                                   : "argument must be any, older, redis or valkey";
     case TRUTH:
         return kv_redis_is(call, word + 1, "yes") || kv_redis_is(call, word + 1, "no")
                    ? NULL
@@ -540,6 +546,20 @@ static void remember(struct kv_redis_host *host, size_t row, struct kv_slice val
         host->settings[row] = copy;
         host->unlock(host->arg);
     }
+}
+
+enum kv_rdb_target kv_redis_rdb_target(struct kv_redis_host *host)
+{
+    enum kv_rdb_target target = KV_RDB_FOR_ANY;
+
+    host->lock(host->arg);
+    for (size_t row = 0; row < SETTINGS; row++) {
+        if (settings[row].kind == RDB_TARGET && host->settings[row]) {
+            (void)!kv_rdb_parse_target(kv_slice_str(host->settings[row]), &target);
+        }
+    }
+    host->unlock(host->arg);
+    return target;
 }
 
 static void on_set(struct kv_redis_call *call, const Kv__Reply *reply);

@@ -33,6 +33,9 @@ static void on_deinit(struct kv_conn *conn)
     if (resp->paused.call) {
         kv_net_batch_recycle(resp->paused.batch);
     }
+    if (resp->sync) {
+        kv_resp_sync_fail(resp, kv_slice_str("the connection has ended"));
+    }
     kv_resp_dialog_forget(resp);
     kv_buf_deinit(&resp->early);
     kv_pipeline_deinit(conn);
@@ -226,7 +229,8 @@ static int run(struct resp_conn *resp,
         return kv_resp_change_topics(resp, batch, call);
     }
     if (call->request && check(resp, call)) {
-        return ask(resp, batch, call, rest);
+        return kv_resp_sync_is_wanted(resp, call) ? kv_resp_sync_begin(resp, batch, call, rest)
+                                                  : ask(resp, batch, call, rest);
     }
     if (to->size > before) {
         kv_redis_tally_add(resp->tally, call, kv_slice_of(to->data + before, to->size - before), 0);
@@ -357,7 +361,9 @@ static void answer(struct kv_conn *conn, struct kv_net_answer *answer, struct kv
         kv_resp_find_user(resp);
         kv_redis_note_refusal(call);
     }
-    if (kv_resp_is_blocked(conn, answer->request) && kv_conn_is_open(conn)) {
+    if (resp->sync && answer->code == KV__CODE__OK) {
+        kv_resp_sync_piece(resp, answer, bytes);
+    } else if (kv_resp_is_blocked(conn, answer->request) && kv_conn_is_open(conn)) {
         kv_resp_end_pop(resp, answer, bytes);
     } else {
         kv_pipeline_receive(conn, answer, bytes);

@@ -164,6 +164,10 @@ conclude(struct kv_conn *conn, struct kv_pipeline_command *command, struct kv_sl
     const struct kv_net_request *request = &command->request;
     const struct kv_redis_call *call = request->owner;
 
+    if (resp->sync) {
+        kv_resp_sync_fail(resp, *answer);
+        command->goes_on = !kv_conn_is_open(conn);
+    }
     if (call->step) {
         command->goes_on = true;
         kv_resp_dialog_reply(resp, *answer);

@@ -86,6 +86,7 @@ struct resp_conn {
     uint64_t leader_id, leader_term;
     struct resp_dialog dialog;
     struct resp_paused paused;
+    struct resp_sync *sync;                /* an RDB file is being sent; else NULL */
     uint64_t stale_status, stale_since_ns; /* of a command that waits for a newer status */
     bool was_paused;                       /* before the first slice of the last command */
     bool began_pause; /* the last command is an EXEC that has begun a CLIENT PAUSE */
@@ -144,6 +145,22 @@ static inline bool kv_resp_is_blocked(const struct kv_conn *conn,
 void kv_resp_recheck_pop(struct resp_conn *resp);
 /* Gives the pipeline the answer of the pop, or an error that takes its place. */
 void kv_resp_end_pop(struct resp_conn *resp, struct kv_net_answer *answer, struct kv_slice bytes);
+
+/* --- resp_sync.c --- */
+/* Tells whether a call with a request is a SYNC that gets an RDB file. */
+bool kv_resp_sync_is_wanted(const struct resp_conn *resp, const struct kv_redis_call *call);
+/* Asks for the first piece of that call, which was just checked. KV_NO_MEMORY, KV_BUSY. */
+int kv_resp_sync_begin(struct resp_conn *resp,
+                       struct kv_net_batch *batch,
+                       struct kv_redis_call *call,
+                       struct kv_slice *rest) KV_MUST_CHECK;
+/* Sends a piece, and asks for the next one. */
+void kv_resp_sync_piece(struct resp_conn *resp,
+                        struct kv_net_answer *answer,
+                        struct kv_slice bytes);
+/* Ends the transfer while no piece is being made. If a part of the file has left, it logs the
+ * reason and closes the connection. Otherwise the caller answers. */
+void kv_resp_sync_fail(struct resp_conn *resp, struct kv_slice why);
 
 /* --- resp_host.c --- */
 /* Notes the addresses of both ends, when the client speaks first. */

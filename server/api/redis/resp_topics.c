@@ -56,7 +56,7 @@ void kv_resp_push_after(struct resp_conn *resp, uint64_t place)
 /* Tells whether a push would precede its cause, or follow a command that has not gone. */
 static bool would_wait(const struct resp_conn *resp)
 {
-    return awaits_cause(resp) ||
+    return resp->sync || awaits_cause(resp) ||
            (kv_pipeline_holds_answers(&resp->conn) && kv_pipeline_has_queued(&resp->conn));
 }
 

@@ -418,7 +418,10 @@ int kv_script_acl_check_cmd(lua_State *lua)
     }
     may = !is_denied(engine, call.command);
     if (may && user->name && !user->is_root) {
-        const enum kv_redis_needs needs = call.command->needs;
+        /* These commands needed `operate` in the releases, and the answer is replicated. */
+        const enum kv_redis_needs needs = kv_redis_has_trait(call.command, KV_REDIS_TRANSFERS_RDB)
+                                              ? KV_REDIS_NEEDS_OPERATE
+                                              : call.command->needs;
 
         if (has_words && needs == KV_REDIS_NEEDS_GRANTS && may_call(engine, &call)) {
             translate(&call);

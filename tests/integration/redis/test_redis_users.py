@@ -41,14 +41,14 @@ OF_EVERY_USER = OPEN | set("""
     function|stats script|debug script|exists script|kill script|load
     echo exec info keys lastsave latency|doctor latency|graph latency|histogram latency|history
     latency|latest lolwut memory|doctor memory|malloc-stats memory|stats module|list multi ping
-    punsubscribe randomkey readonly readwrite role scan select sentinel|ckquorum
+    punsubscribe randomkey readonly readwrite replconf role scan select sentinel|ckquorum
     sentinel|get-master-addr-by-name sentinel|info-cache sentinel|master sentinel|masters
     sentinel|myid sentinel|replicas sentinel|sentinels sentinel|slaves time unsubscribe
     unwatch wait waitaof""".split())
 OF_OPERATORS = set("""
     bgrewriteaof bgsave client|kill client|list client|pause client|unblock client|unpause
     config|resetstat config|rewrite config|set failover latency|reset memory|purge replicaof save
-    script|flush shutdown slaveof sync psync replconf
+    script|flush shutdown slaveof psync
     slowlog|len slowlog|reset commandlog|len commandlog|reset""".split())
 # Valid words, where a "1" in each place is not.
 WORDS = {
