@@ -136,6 +136,7 @@
 #define KV_TOPIC_ITEM_BYTES_MAX \
     (9 * KV_MIB)                    /* of a stream: a piece, and a largest message with its name */
 #define KV_CHANNEL_BYTES_MAX 65536u /* a name: each pattern of the node is matched against it */
+#define KV_CHANNEL_PATTERN_BYTES_MAX (1024 * KV_MIB) /* of a node, compiled: 1 to 9 KiB each */
 #define KV_CHANNEL_MATCH_WORK_MAX \
     (64 * KV_GLOB_WORK_MAX) /* for one command; subscribers of untried patterns are closed */
 #define KV_CHANNEL_UNREAD_BYTES_MAX (32 * KV_MIB) /* then a subscriber is closed, as in redis */
@@ -292,13 +293,15 @@
 #define KV_FRAME_HEADER_BYTES 8u
 #define KV_REQUEST_BYTES_MAX (16 * KV_MIB) /* one request frame */
 #define KV_REPLY_FRAME_BYTES_MAX (16 * KV_MIB)
-#define KV_NESTING_DEPTH_MAX 16u               /* a restored stream, four transactions deep */
-#define KV_DECODED_BYTES_MAX (64 * KV_MIB)     /* memory of one unpacked request */
-#define KV_STREAM_PIECE_BYTES (64 * KV_KIB)    /* one item of a streamed range */
-#define KV_STREAM_CREDIT_MAX (16 * KV_MIB)     /* of a range: with more it waits for room, too */
-#define KV_LZ4_MIN_BYTES 1024u                 /* below, compression costs more than it saves */
-#define KV_PEER_HELLO_BYTES_MAX 4096           /* with the numbers of all members: under 1 KiB */
-#define KV_HELLO_TIMEOUT_MS 5000               /* strangers that stay silent are closed */
+#define KV_NESTING_DEPTH_MAX 16u                  /* a restored stream, four transactions deep */
+#define KV_EXPANDED_BYTES_MAX (64 * KV_MIB)       /* of a compressed transaction, packed */
+#define KV_MULTI_MEMORY_BYTES_MAX (1024 * KV_MIB) /* of the structs of the largest MULTI */
+#define KV_DECODED_BYTES_MAX (64 * KV_MIB)        /* memory of one unpacked request */
+#define KV_STREAM_PIECE_BYTES (64 * KV_KIB)       /* one item of a streamed range */
+#define KV_STREAM_CREDIT_MAX (16 * KV_MIB)        /* of a range: with more it waits for room, too */
+#define KV_LZ4_MIN_BYTES 1024u                    /* below, compression costs more than it saves */
+#define KV_PEER_HELLO_BYTES_MAX 4096              /* with the numbers of all members: under 1 KiB */
+#define KV_HELLO_TIMEOUT_MS 5000                  /* strangers that stay silent are closed */
 #define KV_CONNECTIONS_MAX 4096                /* default of max-connections, which is made of it */
 #define KV_CLIENT_ADDRESSES_MAX 8u             /* of client-listen: a socket in each thread */
 #define KV_CONNECTION_REQUESTS_MAX 1024u       /* not yet answered, per connection */
@@ -453,11 +456,11 @@
 #define KV_PROGRESS_MIN_MS 100u      /* of a subscription: ten items a second say enough */
 #define KV_PROGRESS_MAX_MS 86400000u /* a day */
 #define KV_GAP_RECORDS_MAX 20000u    /* that a watch looks at to resume before the history */
-#define KV_CATCH_UP_BYTES (64 * KV_KIB)   /* one item of the past */
-#define KV_CATCH_UP_RECORDS 4096u         /* looked at for it: about 0.2 ms */
-#define KV_CATCH_UP_TURN_NS 100000u       /* of a turn for all that are behind */
-#define KV_CATCH_UP_STEPS 64u             /* and items */
-#define KV_NODE_SUBSCRIPTIONS_MAX 262144u /* watches and topics: about 1 KiB each */
+#define KV_CATCH_UP_BYTES (64 * KV_KIB)    /* one item of the past */
+#define KV_CATCH_UP_RECORDS 4096u          /* looked at for it: about 0.2 ms */
+#define KV_CATCH_UP_TURN_NS 100000u        /* of a turn for all that are behind */
+#define KV_CATCH_UP_STEPS 64u              /* and items */
+#define KV_NODE_SUBSCRIPTIONS_MAX 1048576u /* watches and topics: about 1 KiB each */
 #define KV_NODE_SUBSCRIPTION_BYTES_MAX \
     (64 * KV_MIB) /* of their ranges, topics and patterns: 256 for each, 8192 of the longest */
 #define KV_NODE_LIVE_BYTES_MAX \
@@ -600,8 +603,11 @@
 #define KV_PEER_BACKOFF_MAX_MS 1000
 #define KV_MEET_MS 1000       /* a start with --join waits so long: others may be starting, too */
 #define KV_FORWARD_MAX 16384u /* forwarded commands that wait for the leader's reply */
-#define KV_READS_MAX 65536u   /* reads that wait for a confirm round */
-#define KV_CONFIRM_TIMEOUT_MS 1000 /* a lost confirm or read-index request is NO_LEADER */
+#define KV_QUESTIONS_MAX 256u /* of the Redis port that wait for peers: each answer is compared */
+#define KV_QUESTION_MS 1000u  /* a member that is silent for so long is left out */
+#define KV_ANSWER_BYTES_MAX (16 * KV_MIB) /* of one peer: CLIENT LIST of 50,000 clients */
+#define KV_READS_MAX 65536u               /* reads that wait for a confirm round */
+#define KV_CONFIRM_TIMEOUT_MS 1000        /* a lost confirm or read-index request is NO_LEADER */
 #define KV_ELECTION_TIMEOUT_MS 300
 #define KV_HEARTBEAT_TIMEOUT_MS 50
 /* Followers apply so much later than they could when no more writes come: well above what passes

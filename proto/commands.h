@@ -202,6 +202,8 @@ enum kv_command_flags {
     X(publish, PUBLISH, WRITE, KV_IN_TXN | KV_GROWS, OWN)                            \
     X(subscribe, SUBSCRIBE, SUBSCRIPTION, 0, OWN)                                    \
     X(topic_list, TOPIC_LIST, READ, 0, OWN)                                          \
+    X(subscribers, SUBSCRIBERS, READ, KV_IN_TXN, LOGIN)                              \
+    X(subscribers_set, SUBSCRIBERS_SET, WRITE, 0, NOTHING)                           \
     /* copies of the whole store */                                                  \
     X(backup, BACKUP, NODE_STREAM, KV_REPEATABLE | KV_LASTS, ROOT)                   \
     X(backup_resume, BACKUP_RESUME, NODE_STREAM, KV_REPEATABLE | KV_LASTS, ROOT)     \

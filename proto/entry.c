@@ -1,6 +1,14 @@
 #include "proto/entry.h"
 
+#include "common/fiber.h"
+#include "common/limits.h"
+#include "common/math/min_max.h"
+#include "proto/pack.h"
+#include "proto/unpack.h"
 #include "proto/wire.h"
+
+#include <lz4.h>
+#include <stdlib.h>
 
 /* Tags of log.proto's Entry. */
 enum {
@@ -91,4 +99,77 @@ int kv_entry_read_request(struct kv_entry_reader *reader, struct kv_slice *ret_r
     *ret_request = kv_slice_of(rest.data, (size_t)length);
     reader->rest = kv_slice_after(rest, (size_t)length);
     return 1;
+}
+
+/* ---------------------------------------------------------------- compressed transactions */
+
+enum { BLOCK_BYTES = KV_MIB, BLOCK_STEPS = BLOCK_BYTES / 64 };
+
+/* `scratch` has room for the worst case of one block. */
+static bool
+compress_blocks(struct kv_slice raw, char *scratch, struct kv_arena *arena, Kv__Txn *ret_txn)
+{
+    for (size_t at = 0; at < raw.size; at += BLOCK_BYTES) {
+        const int size = LZ4_compress_default((const char *)raw.data + at,
+                                              scratch,
+                                              (int)kv_min_size(raw.size - at, BLOCK_BYTES),
+                                              LZ4_COMPRESSBOUND(BLOCK_BYTES));
+        uint8_t *block = kv_arena_copy(arena, scratch, (size_t)size);
+
+        if (!block) {
+            return false;
+        }
+        ret_txn->compressed[ret_txn->n_compressed++] = (ProtobufCBinaryData){(size_t)size, block};
+        kv_fiber_step_by(BLOCK_STEPS);
+    }
+    return true;
+}
+
+Kv__Txn *kv_entry_compress(const Kv__Txn *txn, struct kv_arena *arena)
+{
+    const size_t size = kv_proto_size_in_steps(&txn->base);
+    Kv__Txn *small =
+        kv_arena_alloc(arena, sizeof *small + (size / BLOCK_BYTES + 1) * sizeof *small->compressed);
+    uint8_t *raw = small && size <= KV_EXPANDED_BYTES_MAX
+                       ? malloc(size + LZ4_COMPRESSBOUND(BLOCK_BYTES))
+                       : NULL;
+    bool is_done;
+
+    if (!raw) {
+        return NULL;
+    }
+    kv__txn__init(small);
+    small->compressed = (ProtobufCBinaryData *)(void *)(small + 1);
+    kv_proto_pack_in_steps(&txn->base, raw);
+    is_done = compress_blocks(kv_slice_of(raw, size), (char *)raw + size, arena, small);
+    free(raw);
+    return is_done ? small : NULL;
+}
+
+Kv__Request *kv_entry_expand(const Kv__Request *request, struct kv_arena *arena)
+{
+    const Kv__Txn *small = request->txn;
+    Kv__Request *whole = kv_arena_copy(arena, request, sizeof *request);
+    char *raw = small->n_compressed <= KV_EXPANDED_BYTES_MAX / BLOCK_BYTES
+                    ? kv_arena_alloc(arena, small->n_compressed * BLOCK_BYTES)
+                    : NULL;
+    size_t size = 0;
+
+    for (size_t i = 0; raw && i < small->n_compressed; i++) {
+        const int more = LZ4_decompress_safe((const char *)small->compressed[i].data,
+                                             raw + size,
+                                             (int)small->compressed[i].len,
+                                             BLOCK_BYTES);
+
+        if (more < 0) {
+            return NULL;
+        }
+        size += (size_t)more;
+        kv_fiber_step_by(BLOCK_STEPS);
+    }
+    if (!whole || !raw) {
+        return NULL;
+    }
+    whole->txn = kv_proto_unpack_in(arena, &kv__txn__descriptor, kv_slice_of(raw, size));
+    return whole->txn ? whole : NULL;
 }

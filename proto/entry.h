@@ -2,8 +2,10 @@
 #ifndef KV_PROTO_ENTRY_H
 #define KV_PROTO_ENTRY_H
 
+#include "common/arena.h"
 #include "common/bytes.h"
 #include "common/status.h"
+#include "proto/kv.pb-c.h"
 
 /* Bytes that an entry of these requests takes at most. */
 size_t kv_entry_size_max(size_t requests_bytes, size_t n_requests);
@@ -25,5 +27,17 @@ int kv_entry_read_head(struct kv_slice entry, struct kv_entry_reader *ret_reader
 /* 1: *ret_request is the next; 0: the end; KV_INVALID. */
 int kv_entry_read_request(struct kv_entry_reader *reader,
                           struct kv_slice *ret_request) KV_MUST_CHECK;
+
+/* --- Txn.compressed. A fiber may pause in these. --- */
+/* Returns that form of a transaction, in the arena. NULL: it is too large, or there is no memory.
+ */
+Kv__Txn *kv_entry_compress(const Kv__Txn *txn, struct kv_arena *arena);
+static inline bool kv_entry_is_compressed(const Kv__Request *request)
+{
+    return request->command_case == KV__REQUEST__COMMAND_TXN && request->txn->n_compressed > 0;
+}
+/* Returns a copy of such a request with the whole transaction, in the arena. NULL: it is malformed,
+ * or there is no memory. */
+Kv__Request *kv_entry_expand(const Kv__Request *request, struct kv_arena *arena);
 
 #endif

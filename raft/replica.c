@@ -693,6 +693,13 @@ uint64_t kv_replica_match_index(const struct kv_replica *r, uint64_t member_id)
     return raft_match_index(&r->raft, member_id, &match) == 0 ? match : 0;
 }
 
+uint64_t kv_replica_heard_ms(struct kv_replica *r, uint64_t peer_id)
+{
+    const struct kv_peer *peer = kv_replica_peer(r, peer_id);
+
+    return peer ? peer->heard_ms : 0;
+}
+
 bool kv_replica_is_connected(const struct kv_replica *r, uint64_t member_id)
 {
     for (size_t i = 0; i < r->n_peers; i++) {

@@ -265,5 +265,7 @@ void kv_replica_status(const struct kv_replica *replica, struct kv_replica_statu
 /* Leader only: what the member has stored; 0 when unknown. */
 uint64_t kv_replica_match_index(const struct kv_replica *replica, uint64_t member_id);
 bool kv_replica_is_connected(const struct kv_replica *replica, uint64_t member_id);
+/* Returns when the last message of a peer came; 0: none has. */
+uint64_t kv_replica_heard_ms(struct kv_replica *replica, uint64_t peer_id);
 
 #endif

@@ -39,6 +39,7 @@ struct kv_peer {
     bool is_moved;                              /* to be dialed at another address */
     bool has_come;                              /* it was connected */
     uint64_t since_ms; /* it is dialed at this address, or is connected there */
+    uint64_t heard_ms; /* its last message came */
     unsigned n_ready;  /* these two as in struct kv_member_sight */
     unsigned n_absent;
     struct kv_outbox outbox;

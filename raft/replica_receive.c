@@ -420,6 +420,7 @@ void kv_replica_on_receive(void *arg, uint64_t from_id, const uint8_t *bytes, si
                error.message);
         return;
     }
+    peer->heard_ms = kv_replica_now_ms(r);
     r->received = net->ops->take_received ? net->ops->take_received(net->net) : NULL;
     dispatch(r, peer, message, bulk);
     free(kv_replica_take_received(r));

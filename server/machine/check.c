@@ -158,6 +158,7 @@ void kv_machine_check_invariants(const struct kv_machine *machine)
     kv_waiters_check_invariants(&machine->waiters);
     kv_topics_check_invariants(&machine->topics, machine->store.revision);
     check_waiters(machine);
+    kv_subscribers_check_invariants(&machine->subscribers);
     kv_leases_check_invariants(&machine->leases);
     check_users(machine);
     kv_quotas_check_invariants(&machine->store.quotas, &machine->store.tree);

@@ -3,6 +3,7 @@
 #include "common/assert.h"
 #include "common/fiber.h"
 #include "common/math/min_max.h"
+#include "proto/entry.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/state/hidden.h"
 #include "server/machine/state/retention.h"
@@ -194,8 +195,9 @@ bool kv_machine_reclaim(struct kv_machine *machine)
     bool names = kv_tree_reclaim(&machine->topics.names, n);
     bool messages = kv_tree_reclaim(&machine->topics.messages, n);
     bool leases = kv_tree_reclaim(&machine->leases.by_id, n);
+    bool subscribers = kv_tree_reclaim(&machine->subscribers.records, n);
 
-    return store || names || messages || leases;
+    return store || names || messages || leases || subscribers;
 }
 
 void kv_machine_on_wake(struct kv_machine *machine, kv_machine_wake_fn fn, void *arg)
@@ -356,7 +358,17 @@ void kv_machine_stats(const struct kv_machine *machine, struct kv_machine_stats 
             machine->store.tree.retired_bytes + machine->store.elements.retired_bytes +
             machine->store.scores.retired_bytes + machine->topics.names.retired_bytes +
             machine->topics.messages.retired_bytes + machine->leases.by_id.retired_bytes +
-            machine->store.cache.uses.retired_bytes +
+            machine->store.cache.uses.retired_bytes + machine->subscribers.records.retired_bytes +
             machine->store.past.archive.index.retired_bytes,
     };
+}
+
+/* The leader has expanded the request before it was logged, so only memory can be missing. */
+const Kv__Request *kv_machine_expand(const Kv__Request *request, struct kv_arena *arena)
+{
+    request = kv_entry_is_compressed(request) ? kv_entry_expand(request, arena) : request;
+    if (!request) {
+        kv_out_of_memory("a compressed transaction");
+    }
+    return request;
 }

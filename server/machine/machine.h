@@ -13,6 +13,7 @@
 #ifndef KV_MACHINE_MACHINE_H
 #define KV_MACHINE_MACHINE_H
 
+#include "common/arena.h"
 #include "common/bytes.h"
 #include "common/status.h"
 #include "proto/keyspace.h"
@@ -41,6 +42,9 @@ bool kv_machine_execute(struct kv_machine *machine,
                         const Kv__Request *request,
                         kv_machine_reply_fn fn,
                         void *arg);
+/* Returns a request of the log as that function takes it: itself, or a copy in the arena with its
+ * compressed transaction expanded. Out of memory aborts the process. */
+const Kv__Request *kv_machine_expand(const Kv__Request *request, struct kv_arena *arena);
 /* Reports the calls of scripts to MONITOR and INFO of a host: those of reads, and of the entries
  * after an index. No result depends on it. The host may be NULL, and outlives the machine. */
 struct kv_redis_host;

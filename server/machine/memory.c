@@ -72,6 +72,7 @@ static const struct {
     {offsetof(struct kv_machine, topics.names), move_topic},
     {offsetof(struct kv_machine, topics.messages), move_message},
     {offsetof(struct kv_machine, topics.by_loss), move_plain},
+    {offsetof(struct kv_machine, subscribers.records), move_plain},
 };
 enum { N_TREES = sizeof trees / sizeof trees[0] };
 

@@ -15,6 +15,7 @@ struct kv_machine_reader {
     struct kv_tree_pin scores;
     struct kv_tree_pin archive;
     struct kv_tree_pin leases; /* for their deadlines: a read may ask for a ttl */
+    struct kv_tree_pin subscribers;
     struct kv_shards shards;
 };
 
@@ -81,6 +82,8 @@ int kv_machine_reader_open(struct kv_machine *machine,
     kv_tree_pin(&machine->store.scores, &reader->scores, &reader->machine.store.copies);
     kv_tree_pin(&machine->leases.by_id, &reader->leases, NULL);
     reader->machine.leases.by_id = reader->leases.view;
+    kv_tree_pin(&machine->subscribers.records, &reader->subscribers, NULL);
+    reader->machine.subscribers.records = reader->subscribers.view;
     reader->machine.scripts = kv_scripts_hold(machine->scripts);
     reader->machine.engine = machine->readers_engine;
     machine->readers_engine = NULL;
@@ -182,6 +185,7 @@ void kv_machine_reader_close(struct kv_machine *machine, struct kv_machine_reade
     kv_tree_unpin(&machine->store.elements, &reader->elements);
     kv_tree_unpin(&machine->store.scores, &reader->scores);
     kv_tree_unpin(&machine->leases.by_id, &reader->leases);
+    kv_tree_unpin(&machine->subscribers.records, &reader->subscribers);
     kv_scripts_release(reader->machine.scripts);
     kv_shard_table_release(reader->shards.table);
     kv_script_engine_close(machine->readers_engine);

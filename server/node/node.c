@@ -5,6 +5,7 @@
 #include "common/log.h"
 #include "common/reached.h"
 #include "server/machine/events/messages.h"
+#include "server/machine/state/allowance.h"
 #include "server/machine/store/shards/table.h"
 #include "server/node/node_internal.h"
 
@@ -117,6 +118,7 @@ static void on_peer_disconnected(void *arg, uint64_t peer_id)
     kv_node_forward_lost(node, peer_id);
     kv_node_waits_of_peer_left(node, peer_id);
     kv_channels_peer_left(node, peer_id);
+    kv_node_questions_peer_left(node, peer_id);
 }
 
 static void on_peer_info(void *arg, uint64_t peer_id, const struct kv_peer_info *info)
@@ -264,8 +266,9 @@ int kv_node_open(const struct kv_node_options *options,
     node->repeat_ms = UINT64_MAX;
     node->shard_trial.is_by_command = true;
     node->started_ns = kv_node_now_ns(node);
-    kv_arena_init(&node->report.arena, KV_DECODED_BYTES_MAX);
-    kv_arena_init(&node->arena, KV_DECODED_BYTES_MAX);
+    kv_arena_init(&node->reads.report.arena, KV_DECODED_BYTES_MAX);
+    kv_arena_init(&node->channels.counts.report.arena, KV_DECODED_BYTES_MAX);
+    kv_arena_init(&node->arena, KV_MULTI_MEMORY_BYTES_MAX);
     kv_watches_init(&node->watches);
     kv_buf_init(&node->large_entry, KV_ENTRY_BYTES_MAX);
     kv_topic_groups_init(&node->topics);
@@ -324,6 +327,7 @@ void kv_node_close(struct kv_node *node)
                          "the server is closing");
         }
     }
+    kv_counts_deinit(node);
     kv_heaps_deinit(&node->subscriptions.heaps);
     kv_watches_deinit(&node->watches);
     kv_topic_groups_deinit(&node->topics);
@@ -351,7 +355,7 @@ void kv_node_close(struct kv_node *node)
     kv_buf_deinit(&node->reply_buf);
     kv_buf_deinit(&node->large_entry);
     kv_arena_deinit(&node->arena);
-    kv_arena_deinit(&node->report.arena);
+    kv_arena_deinit(&node->reads.report.arena);
     free(node);
 }
 
@@ -362,7 +366,7 @@ void kv_node_stop(struct kv_node *node)
         KV_OP_ASKED,    KV_OP_INDEXED,  KV_OP_LATER,         KV_OP_UNREAD,   KV_OP_STREAM,
         KV_OP_TRANSFER, KV_OP_UPGRADE,  KV_OP_MEMBERS,       KV_OP_SNAPSHOT, KV_OP_BACKUP,
         KV_OP_LOG_READ, KV_OP_BEHIND,   KV_OP_NO_CREDIT,     KV_OP_NO_ROOM,  KV_OP_FUTURE,
-        KV_OP_LIVE,     KV_OP_PROGRESS, KV_OP_PROGRESS_HELD, KV_OP_HELD};
+        KV_OP_LIVE,     KV_OP_PROGRESS, KV_OP_PROGRESS_HELD, KV_OP_HELD,     KV_OP_QUESTION};
 
     if (node->stopping) {
         return;
@@ -475,6 +479,7 @@ static void serve_from_state(struct kv_node *node)
         kv_node_spent(node, "streams");
     }
     kv_subscriptions_turn(node);
+    kv_counts_turn(node);
     kv_node_progress_turn(node);
     kv_node_shards_turn(node);
     if (has_work) {
@@ -497,6 +502,35 @@ static void lead(struct kv_node *node)
     kv_node_room_turn(node);
     kv_node_data_room_turn(node);
     kv_node_history_turn(node);
+    kv_counts_lead(node);
+}
+
+static bool is_serving(const struct kv_node *node)
+{
+    const struct kv_replica_status *status = &node->replica_status;
+    /* A new cluster gets its settings with its first version. A leader that knows only version 1
+     * never proposes one. */
+    const bool awaits_version = !kv_machine_has_version(node->machine) && node->known_by_all > 1;
+
+    /* A follower without room learns of no new entries; one that fetches a snapshot, or is about
+     * to, lacks so many that they are not in its log. What was missed before the start may be few
+     * entries and yet many bytes. */
+    return !node->stopping && !node->dead && node->unfit_index == 0 && status->leader_id != 0 &&
+           (status->role == KV_ROLE_LEADER || status->room != KV_ROOM_NONE) &&
+           status->applied_index + SERVING_LAG_ENTRIES >= status->cluster_commit_index &&
+           status->applied_index >= status->catch_up_index && status->applied_index > 0 &&
+           status->fetch_index == 0 && !awaits_version &&
+           kv_machine_applied_index(node->machine) >= node->restored_index &&
+           (status->role == KV_ROLE_LEADER ||
+            kv_replica_is_connected(node->replica, status->leader_id));
+}
+
+static void note_caught_up(struct kv_node *node)
+{
+    if (!node->has_caught_up && is_serving(node)) {
+        node->has_caught_up = true;
+        node->options.ops->changed(node->options.arg);
+    }
 }
 
 void kv_node_turn(struct kv_node *node)
@@ -551,6 +585,7 @@ void kv_node_turn(struct kv_node *node)
     trim_reply_buffer(node);
     kv_node_spent(node, "reclaim");
     kv_replica_status(node->replica, &node->replica_status);
+    note_caught_up(node);
     node->again = node->again || kv_node_waits_are_held(node);
     check_stopped(node);
     arm_timer(node);
@@ -563,26 +598,6 @@ void kv_node_on_timer(struct kv_node *node)
     if (!node->dead) {
         kv_replica_on_time(node->replica);
     }
-}
-
-static bool is_serving(const struct kv_node *node)
-{
-    const struct kv_replica_status *status = &node->replica_status;
-    /* A new cluster gets its settings with its first version. A leader that knows only version 1
-     * never proposes one. */
-    const bool awaits_version = !kv_machine_has_version(node->machine) && node->known_by_all > 1;
-
-    /* A follower without room learns of no new entries; one that fetches a snapshot, or is about
-     * to, lacks so many that they are not in its log. What was missed before the start may be few
-     * entries and yet many bytes. */
-    return !node->stopping && !node->dead && node->unfit_index == 0 && status->leader_id != 0 &&
-           (status->role == KV_ROLE_LEADER || status->room != KV_ROOM_NONE) &&
-           status->applied_index + SERVING_LAG_ENTRIES >= status->cluster_commit_index &&
-           status->applied_index >= status->catch_up_index && status->applied_index > 0 &&
-           status->fetch_index == 0 && !awaits_version &&
-           kv_machine_applied_index(node->machine) >= node->restored_index &&
-           (status->role == KV_ROLE_LEADER ||
-            kv_replica_is_connected(node->replica, status->leader_id));
 }
 
 /* This node's disk, or as the leader sees it those of a majority. */
@@ -603,6 +618,8 @@ static void fill_replica_status(struct kv_node *node, struct kv_node_status *ret
              kv_node_client_address(node, status->leader_id));
     snprintf(ret_status->role, sizeof ret_status->role, "%s", role_name(status->role));
     ret_status->serving = is_serving(node);
+    ret_status->has_caught_up = node->has_caught_up;
+    ret_status->allowance_bytes = kv_allowance_bytes(kv_machine_settings_of(node->machine));
     snprintf(ret_status->state,
              sizeof ret_status->state,
              "%s",

@@ -59,6 +59,18 @@ struct kv_listener {
     atomic_bool has_gone;    /* set by the submitter, on any thread: its long reads end */
 };
 
+/* Bytes for kv_node_ops.question of each connected peer. The submitter's memory. */
+struct kv_op_question {
+    struct kv_slice bytes;
+    bool needs_one; /* the first answer that is not empty ends it */
+    /* the node's own */
+    bool lacks_answer;
+    uint64_t awaited[KV_PEERS_MAX];
+    size_t n_awaited;
+    ProtobufCBinaryData answers[KV_PEERS_MAX];
+    size_t n_answers;
+};
+
 /* One request on its way. The submitter allocates it and keeps request and bytes alive until
  * final(); of one of class SUBSCRIBE only until kv_node_submit() returns, and then a request with
  * its id and command alone. */
@@ -89,6 +101,9 @@ struct kv_op {
     uint8_t listens;                 /* of a Subscribe: enum kv_listening */
     bool may_skip_log;               /* of a transient Publish: its client needs no revision */
     struct kv_op_tracking *tracking; /* NULL: its listener has no client tracking */
+    /* Not NULL: a question to the peers, whose command is not run. The reply has their answers that
+     * are not empty, as the elements of `key_random`; `more` tells that one is missing. */
+    struct kv_op_question *question;
     /* the node's own */
     struct kv_op *next;
     struct kv_op *prev;
@@ -102,6 +117,7 @@ struct kv_op {
     bool is_paced;    /* a range with so much credit that it waits for room, as subscriptions do */
     bool is_slow;     /* a long read that has needed more than KV_READ_SLICES_MAX */
     bool skips_turn;  /* a long read that does not begin in the turn in which it came */
+    bool is_report;   /* a write of the node itself */
     bool is_sent_again; /* so that the log may have it already */
     bool was_held;      /* for a takeover, which happens once; the submitter may set it */
     uint32_t elements;  /* that a write will touch, as it was told when it came */
@@ -165,6 +181,8 @@ struct kv_node_ops {
                    uint64_t from_id,
                    const struct Kv__Vitals *report,
                    uint64_t uptime_ms);
+    /* Appends the answer to a peer's question. KV_TOO_LARGE, KV_NO_MEMORY. NULL: it is empty. */
+    int (*question)(void *arg, struct kv_slice question, struct kv_buf *answer);
 };
 
 struct kv_node_member {
@@ -195,6 +213,7 @@ struct kv_node_options {
     uint64_t snapshot_log_bytes;
     uint64_t max_data_bytes;  /* setting data-limit of a new cluster; 0: none */
     const char *cache_prefix; /* setting cache-prefix of a new cluster; NULL: none. Borrowed */
+    bool is_redis_wide;       /* setting redis-wide of a new cluster */
     bool is_sharded;          /* a new cluster begins in the mode SHARDS_ON, without slots */
     /* A new cluster begins with the user root of this verifier, and with users on. NULL: it does
      * not. Borrowed for the node's life. */
@@ -243,6 +262,9 @@ static inline void kv_apply_mark_set(struct kv_apply_mark *mark, uint64_t entry,
 }
 /* Borrows the mark for the node's life, and keeps it up to date. */
 void kv_node_set_mark(struct kv_node *node, struct kv_apply_mark *mark);
+
+/* Returns how many watches and subscriptions fit the memory of a node. Any thread. */
+uint64_t kv_node_subscriptions_max(void);
 
 /* Takes an op; it ends by reply, reply_packed or a final stream_item, maybe at once. */
 void kv_node_submit(struct kv_node *node, struct kv_op *op);
@@ -380,7 +402,9 @@ struct kv_node_status {
     struct kv_shard_status shard;
     uint64_t uptime_ms;
     struct kv_machine_settings settings;
-    bool serving; /* linearizable reads now */
+    uint64_t allowance_bytes; /* the memory that one command may take */
+    bool has_caught_up;       /* it has served at some time since its start */
+    bool serving;             /* linearizable reads now */
 };
 void kv_node_status_get(struct kv_node *node, struct kv_node_status *ret_status);
 void kv_node_forget_longest_turn(struct kv_node *node);

@@ -87,6 +87,9 @@ add_new_settings(const struct kv_node *node, uint32_t version, struct founding *
         add_setting(founding, "cache-prefix", 0)->text =
             kv_proto_of_slice(kv_slice_str(node->options.cache_prefix));
     }
+    if (node->options.is_redis_wide && version >= KV_SUBSCRIBERS_VERSION) {
+        (void)add_setting(founding, "redis-wide", 1);
+    }
     add_memory_room(node, version, founding);
 }
 

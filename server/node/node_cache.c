@@ -5,58 +5,61 @@
 #include "proto/pack.h"
 #include "server/node/node_internal.h"
 
-bool kv_node_may_report(const struct kv_node *node)
+bool kv_node_may_report(const struct kv_node *node, const struct kv_node_report *report)
 {
-    return node->report.op.state == KV_OP_NONE && !node->stopping;
+    return report->op.state == KV_OP_NONE && !node->stopping;
 }
 
-void kv_node_report(struct kv_node *node, const Kv__Request *request)
+void kv_node_report_again(struct kv_node *node, struct kv_node_report *report)
 {
-    struct kv_node_report *report = &node->report;
-    const size_t size = kv_proto_size(&request->base);
-    ProtobufCAllocator allocator;
-    uint8_t *bytes;
-
-    kv_arena_reset(&report->arena);
-    bytes = kv_arena_alloc(&report->arena, size);
-    if (!bytes) {
-        return;
-    }
-    kv_proto_pack(&request->base, bytes);
-    kv_arena_protobuf_allocator(&report->arena, &allocator);
     report->op = (struct kv_op){
-        .request = kv__request__unpack(&allocator, size, bytes),
-        .bytes = kv_slice_of(bytes, size),
+        .request = report->op.request,
+        .bytes = report->op.bytes,
         .cls = KV_COMMAND_WRITE,
         .deadline_ns = kv_node_now_ns(node) + KV_DEADLINE_DEFAULT_MS * 1000000ull,
+        .is_report = true,
     };
+    kv_node_submit(node, &report->op);
+    node->again = true;
+}
+
+bool kv_node_report(struct kv_node *node, struct kv_node_report *report, const Kv__Request *request)
+{
+    ProtobufCAllocator allocator;
+    struct kv_slice bytes;
+
+    kv_arena_reset(&report->arena);
+    kv_arena_protobuf_allocator(&report->arena, &allocator);
+    bytes = report->op.bytes = kv_proto_pack_in(&report->arena, &request->base);
+    report->op.request =
+        bytes.data ? kv__request__unpack(&allocator, bytes.size, bytes.data) : NULL;
     if (report->op.request) {
-        kv_node_submit(node, &report->op);
-        node->again = true;
+        kv_node_report_again(node, report);
     }
+    return report->op.request != NULL;
 }
 
 /* Sets no timer: only writes evict, and each of them causes a turn on every node. */
 void kv_node_cache_turn(struct kv_node *node)
 {
-    struct kv_node_report *report = &node->report;
+    struct kv_node_reads *reads = &node->reads;
     Kv__Request request = KV__REQUEST__INIT;
     Kv__CacheUse use;
     uint64_t now_ms;
 
-    if (!kv_machine_has_cache_reads(node->machine) || !kv_node_may_report(node)) {
+    if (!kv_machine_has_cache_reads(node->machine) || !kv_node_may_report(node, &reads->report)) {
         return;
     }
     now_ms = kv_node_now_ns(node) / 1000000;
-    if (now_ms < report->due_ms &&
-        !kv_machine_cache_reads_are_urgent(node->machine, report->revision)) {
+    if (now_ms < reads->due_ms &&
+        !kv_machine_cache_reads_are_urgent(node->machine, reads->revision)) {
         return;
     }
-    report->due_ms = now_ms + KV_CACHE_REPORT_MS;
-    report->revision = kv_machine_revision(node->machine);
+    reads->due_ms = now_ms + KV_CACHE_REPORT_MS;
+    reads->revision = kv_machine_revision(node->machine);
     kv_machine_take_cache_reads(node->machine, &use);
     request.command_case = KV__REQUEST__COMMAND_CACHE_USE;
     request.cache_use = &use;
     KV_REACHED("cache-reads-reported");
-    kv_node_report(node, &request);
+    (void)kv_node_report(node, &reads->report, &request);
 }

@@ -3,7 +3,9 @@
  * any more says NOT_LEADER. */
 #include "common/assert.h"
 #include "common/budget.h"
+#include "common/math/min_max.h"
 #include "common/reached.h"
+#include "proto/entry.h"
 #include "proto/frame.h"
 #include "proto/unpack.h"
 #include "server/node/node_internal.h"
@@ -283,12 +285,19 @@ void kv_node_flush_replies(struct kv_node *node)
     }
 }
 
+/* A full MULTI with its watched keys has more structs than a native request may have. */
+static size_t multi_bytes_max(void)
+{
+    return kv_max_u64(2 * KV_DECODED_BYTES_MAX,
+                      kv_budget_bound(KV_MULTI_MEMORY_BYTES_MAX, KV_BUDGET_BESIDE_SHARE));
+}
+
 static struct remote_batch *new_remote_batch(uint64_t from_id)
 {
     struct remote_batch *batch = calloc(1, sizeof *batch);
 
     if (batch) {
-        kv_arena_init(&batch->arena, 4 * KV_DECODED_BYTES_MAX);
+        kv_arena_init(&batch->arena, 2 * multi_bytes_max());
         batch->from_id = from_id;
         batch->n_left = 1; /* ours, until all are submitted */
     }
@@ -393,10 +402,8 @@ static struct remote_op *decode_remote(struct remote_batch *batch, struct kv_sli
     struct kv_error error;
     bool unknown;
 
-    /* A full MULTI with its watched keys has more structs than a native request may have. */
     if (!fits_memory(bytes.size) ||
-        kv_proto_scan(
-            &kv__request__descriptor, bytes, 2 * KV_DECODED_BYTES_MAX, &unknown, &error) != 0) {
+        kv_proto_scan(&kv__request__descriptor, bytes, multi_bytes_max(), &unknown, &error) != 0) {
         return NULL;
     }
     remote = kv_arena_alloc(&batch->arena, sizeof *remote);
@@ -411,6 +418,10 @@ static struct remote_op *decode_remote(struct remote_batch *batch, struct kv_sli
     remote->op.remote = remote;
     remote->op.bytes = bytes;
     remote->op.request = kv_proto_unpack_in(&batch->arena, &kv__request__descriptor, bytes);
+    if (remote->op.request && kv_entry_is_compressed(remote->op.request)) {
+        /* unreached: only the Redis port compresses, see test_redis_memory_limits */
+        remote->op.request = kv_entry_expand(remote->op.request, &batch->arena);
+    }
     kv_budget_charge(KV_BUDGET_REQUESTS, (int64_t)(batch->arena.used_bytes - batch->charged_bytes));
     batch->charged_bytes = batch->arena.used_bytes;
     return remote->op.request ? remote : NULL;
@@ -499,6 +510,10 @@ void kv_node_receive(void *arg,
         kv_node_receive_verdict(node, message->state_verdict);
     } else if (message->body_case == KV__PEER_MESSAGE__BODY_SUBSCRIBED) {
         kv_channels_receive_subscribed(node, from_id, message->subscribed->filter);
+    } else if (message->body_case == KV__PEER_MESSAGE__BODY_QUESTION) {
+        kv_node_receive_question(node, from_id, message->question, bulk);
+    } else if (message->body_case == KV__PEER_MESSAGE__BODY_ANSWER) {
+        kv_node_receive_answer(node, from_id, message->answer, bulk);
     } else if (message->body_case == KV__PEER_MESSAGE__BODY_VITALS && node->options.ops->vitals) {
         /* unreached: only kvd reports, see test_console */
         node->options.ops->vitals(node->options.arg,

@@ -6,7 +6,9 @@
 #include "common/fiber.h"
 #include "common/limits.h"
 #include "raft/replica.h"
+#include "server/machine/coordination/subscribers.h"
 #include "server/node/node.h"
+#include "server/node/questions/question.h"
 #include "server/node/shards/shards.h"
 #include "server/node/subscriptions/channel.h"
 #include "server/node/subscriptions/subscription.h"
@@ -35,6 +37,7 @@ enum kv_op_state {
     KV_OP_SNAPSHOT,  /* waits until a snapshot is written */
     KV_OP_BACKUP,    /* a snapshot that is streamed, or waits until it is written */
     KV_OP_LOG_READ,  /* waits for entries that are read */
+    KV_OP_QUESTION,  /* waits for the answers of peers */
     KV_OP_WAITING,   /* a pop that the machine makes wait: its tag there */
     /* A progress request is answered at the end of this turn, or held until the subscriptions of
      * its listener are live. */
@@ -207,13 +210,11 @@ struct kv_trial {
     bool is_by_command; /* each command has its own rows */
 };
 
-/* The node's own write: the cache keys that it has read, or a hold. One at a time is in progress.
- */
-struct kv_node_report {
-    struct kv_op op;
-    struct kv_arena arena; /* of the op's request and bytes */
-    uint64_t due_ms;       /* of the next one of cache keys, on the node's clock */
-    int64_t revision;      /* when the last one of them was made */
+/* The cache keys that the node has read, or a hold. One such report at a time is in progress. */
+struct kv_node_reads {
+    struct kv_node_report report;
+    uint64_t due_ms;  /* of the next one of cache keys, on the node's clock */
+    int64_t revision; /* when the last one of them was made */
 };
 
 struct kv_node_memory {
@@ -359,7 +360,8 @@ struct kv_node {
     uint64_t slow_logged_ms; /* when a slow turn was last logged */
     uint64_t slow_logged_ns; /* how long that turn was; 0: none yet */
     unsigned slow_not_logged;
-    struct kv_node_report report;
+    struct kv_node_reads reads;
+    bool has_caught_up; /* as in struct kv_node_status */
     struct kv_node_shards shards;
 };
 
@@ -549,9 +551,13 @@ void kv_node_memory_report(const struct kv_node *node, struct kv_memory_report *
 /* --- node_cache.c --- */
 /* Reports the reads of cache keys, if a report is due. Not while the machine is paused. */
 void kv_node_cache_turn(struct kv_node *node);
-bool kv_node_may_report(const struct kv_node *node);
-/* Copies the request, and submits it. kv_node_may_report() holds. */
-void kv_node_report(struct kv_node *node, const Kv__Request *request);
+bool kv_node_may_report(const struct kv_node *node, const struct kv_node_report *report);
+/* Copies the request, and submits it. kv_node_may_report() holds. False: no memory. */
+bool kv_node_report(struct kv_node *node,
+                    struct kv_node_report *report,
+                    const Kv__Request *request);
+/* Submits the last request again. */
+void kv_node_report_again(struct kv_node *node, struct kv_node_report *report);
 /* --- node_bootstrap.c --- */
 /* Proposes an entry that makes the machine's version active. False: not now. */
 bool kv_node_propose_version(struct kv_node *node, uint32_t version);

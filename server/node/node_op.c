@@ -137,6 +137,9 @@ void kv_node_forget_places(struct kv_node *node, struct kv_op *op)
     if (op->state == KV_OP_WAITING) {
         (void)kv_machine_tag_waiter(node->machine, op->request->session, NULL);
     }
+    if (op->state == KV_OP_QUESTION) {
+        kv_node_forget_answers(op->question);
+    }
     if (op->state == KV_OP_PROGRESS || op->state == KV_OP_PROGRESS_HELD) {
         op->listener->progress = NULL;
     }
@@ -197,7 +200,7 @@ void kv_node_finish_packed(struct kv_node *node, struct kv_op *op, struct kv_sli
     kv_node_release(node, op);
     if (op->remote) {
         kv_node_remote_reply(node, op, reply);
-    } else if (op != &node->report.op) {
+    } else if (!op->is_report) {
         node->options.ops->reply_packed(node->options.arg, op, reply);
     }
 }
@@ -228,7 +231,7 @@ void kv_node_finish(struct kv_node *node, struct kv_op *op, Kv__Reply *reply)
     }
     if (!op->remote) {
         kv_node_release(node, op);
-        if (op != &node->report.op) {
+        if (!op->is_report) {
             node->options.ops->reply(node->options.arg, op, reply);
         }
         return;
@@ -379,6 +382,10 @@ static void give_up(struct kv_node *node, struct kv_op *op)
     case KV_OP_WAITING:
         kv_node_fail(node, op, KV_DEADLINE, "the pop still waits; it may yet be done");
         return;
+    /* unreached: only the Redis port asks, see test_redis_one_address */
+    case KV_OP_QUESTION:
+        kv_node_end_question(node, op);
+        return;
     case KV_OP_TRANSFER:
         kv_node_fail(node, op, KV_DEADLINE, "nobody has taken over leadership in time");
         return;
@@ -466,7 +473,8 @@ static bool is_in_use(const struct kv_node *node, const struct kv_op *op)
 
 void kv_node_cancel(struct kv_node *node, struct kv_op *op)
 {
-    if (op->state != KV_OP_NONE && !is_farewell(op) && !is_in_use(node, op)) {
+    if (op->state != KV_OP_NONE && !is_farewell(op) && !is_in_use(node, op) &&
+        !(op->subscription && kv_channel_ends_later(node, op->subscription))) {
         kv_node_leave_wait(node, op);
         end_cancelled(node, op);
     }

@@ -16,9 +16,9 @@ static bool fits_queue(const struct kv_node *node, const struct kv_op *op, uint6
 }
 
 /* Returns why no client may send the request, or NULL. */
-static const char *misuse_of(const struct kv_node *node, const struct kv_op *op)
+static const char *misuse_of(const struct kv_op *op)
 {
-    const bool is_of_node = op->remote || op == &node->report.op;
+    const bool is_of_node = op->remote || op->is_report;
 
     switch (op->request->command_case) {
     case KV__REQUEST__COMMAND_SESSION_PARK:
@@ -28,6 +28,8 @@ static const char *misuse_of(const struct kv_node *node, const struct kv_op *op)
         return is_of_node ? NULL : "cache_use is for the nodes alone: read the keys";
     case KV__REQUEST__COMMAND_HISTORY_HOLD:
         return is_of_node ? NULL : "history_hold is for the nodes alone: watch the keys";
+    case KV__REQUEST__COMMAND_SUBSCRIBERS_SET:
+        return is_of_node ? NULL : "subscribers_set is for the nodes alone: subscribe";
     case KV__REQUEST__COMMAND_RESTORED:
         return "restored is for `kvd restore` alone";
     default:
@@ -41,7 +43,7 @@ static const char *misuse_of(const struct kv_node *node, const struct kv_op *op)
 static int admit(struct kv_node *node, struct kv_op *op)
 {
     const uint64_t bytes_max = kv_budget_bound(KV_NODE_REQUEST_BYTES_MAX, KV_BUDGET_BESIDE_SHARE);
-    const char *misuse = misuse_of(node, op);
+    const char *misuse = misuse_of(op);
 
     if (node->stopping || node->dead) {
         kv_node_fail_stopping(node, op);
@@ -148,7 +150,9 @@ void kv_node_dispatch(struct kv_node *node, struct kv_op *op)
     default:
         /* Validation has refused what is none, or not supported. */
         KV_ASSERT(op->cls == KV_COMMAND_NODE);
-        if (kv_node_needs_index(node, op)) {
+        if (op->question) {
+            kv_node_ask(node, op);
+        } else if (kv_node_needs_index(node, op)) {
             op->index = 0;
             kv_node_move(node, op, KV_OP_READ);
         } else {

@@ -537,7 +537,7 @@ static void execute_unbounded(struct kv_node *node, struct kv_slice bytes)
 
     if (request) {
         /* unreached: a sound request is seldom larger than the arena */
-        run(node, request, bytes.size, NULL, NULL);
+        run(node, kv_machine_expand(request, &node->arena), bytes.size, NULL, NULL);
         kv__request__free_unpacked(request, &kv_machine_allocator);
     }
 }
@@ -567,6 +567,10 @@ static bool execute(struct kv_node *node,
         return true;
     }
     request = request ? request : kv_proto_unpack_in(&node->arena, &kv__request__descriptor, bytes);
+    if (request && kv_entry_is_compressed(request)) {
+        /* unreached: only the Redis port compresses, see test_redis_memory_limits */
+        request = kv_machine_expand(request, &node->arena);
+    }
     if (request) {
         if (!run(node, request, bytes.size, NULL, NULL) && term != 0) {
             /* Its client has left meanwhile. */
@@ -722,6 +726,7 @@ static bool apply_command(struct kv_node *node,
             return false;
         }
     }
+    kv_arena_reset(&node->arena);
     end_entry(node);
     return true;
 }

@@ -3,6 +3,7 @@
 #include "common/format.h"
 #include "proto/json.h"
 #include "raft/members/meta.h"
+#include "server/machine/machine.h"
 #include "server/machine/store/memory.h"
 
 #include <inttypes.h>
@@ -117,10 +118,13 @@ static int save(const struct kv_left_out_command *command,
     static const struct kv_json_style style = {.omits_defaults = true};
     struct kv_buf text;
     struct kv_json_writer writer = {.to = &text};
+    struct kv_arena arena;
     int status;
 
     kv_buf_init(&text, JSON_BYTES_MAX);
-    kv_json_put_message(&writer, NULL, &command->request->base, &style);
+    kv_arena_init(&arena, SIZE_MAX);
+    kv_json_put_message(&writer, NULL, &kv_machine_expand(command->request, &arena)->base, &style);
+    kv_arena_deinit(&arena);
     kv_json_end_line(&writer);
     status = writer.status == 0
                  ? kv_meta_write_file(disk, name, text.data, text.size, ret_error)

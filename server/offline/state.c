@@ -137,7 +137,11 @@ static int apply(struct kv_machine *machine,
         kv_apply_mark_set(options.mark, index, n);
         request = kv__request__unpack(&allocator, bytes.size, bytes.data);
         if (request) {
-            (void)kv_machine_execute(machine, request, NULL, NULL);
+            struct kv_arena arena;
+
+            kv_arena_init(&arena, SIZE_MAX);
+            (void)kv_machine_execute(machine, kv_machine_expand(request, &arena), NULL, NULL);
+            kv_arena_deinit(&arena);
             kv__request__free_unpacked(request, &allocator);
         }
         is_reached = until != 0 && kv_machine_revision(machine) >= until;

@@ -10,7 +10,7 @@ import pytest
 
 ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).parents[2]))
 ROW = re.compile(r"^    X\((\w+), (\w+), (\w+), ", re.M)
-# libkv opens and renews sessions by itself; nodes and `kvd restore` write the last four.
+# libkv opens and renews sessions by itself; nodes and `kvd restore` write the last five.
 OF_LIBKV = {
     "session_open",
     "session_renew",
@@ -19,10 +19,11 @@ OF_LIBKV = {
     "session_park",
     "cache_use",
     "history_hold",
+    "subscribers_set",
     "restored",
 }
-# Only clients of Redis know databases.
-OF_REDIS = {"database_swap"}
+# Only clients of Redis know databases, and count subscribers.
+OF_REDIS = {"database_swap", "subscribers"}
 # The router, the mover and `kvctl shard` send them: tests/integration/shards has their tests.
 OF_SHARDS = {"shard_get", "shard_set", "shard_report", "move_step", "move_read", "move_write"}
 # kvctl makes more than one request for them.

@@ -61,6 +61,7 @@ struct kv_answer {
         Kv__LeaseListResult lease_list;
         Kv__PublishResult publish;
         Kv__TopicListResult topic_list;
+        Kv__SubscribersResult subscribers;
         Kv__WhoAmIResult who_am_i;
         Kv__UserListResult user_list;
         Kv__RoleListResult role_list;

@@ -1,12 +1,18 @@
 /* Compares of a transaction: of one key, or of every key in a range. */
 #include "common/math/min_max.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/commands/past.h"
 #include "server/machine/store/zset_index.h"
 #include "server/machine/types/map.h"
 
 #include <math.h>
 
 /* ---------------------------------------------------------------- without the state */
+
+static bool is_of_one_key(const Kv__Compare *compare)
+{
+    return compare->range->special == KV__KEY_RANGE__SPECIAL__NONE && compare->range->end.len == 0;
+}
 
 static int check_operand(const Kv__Compare *compare,
                          const struct kv_machine_settings *settings,
@@ -30,6 +36,10 @@ static int check_operand(const Kv__Compare *compare,
             return kv_error_set(ret_error, KV_INVALID, "the score is not a number");
         }
         return kv_check_names(&compare->zset_score->member, 1, "member", settings, ret_error);
+    case KV__COMPARE__OPERAND_ABSENT_SINCE:
+        return is_of_one_key(compare)
+                   ? 0
+                   : kv_error_set(ret_error, KV_INVALID, "absent_since is of one key, not a range");
     default:
         return 0;
     }
@@ -41,6 +51,7 @@ int kv_check_compare(const Kv__Compare *compare,
 {
     const bool has_order = compare->operand_case != KV__COMPARE__OPERAND_TYPE &&
                            compare->operand_case != KV__COMPARE__OPERAND_EXISTS &&
+                           compare->operand_case != KV__COMPARE__OPERAND_ABSENT_SINCE &&
                            compare->operand_case != KV__COMPARE__OPERAND_SET_MEMBER;
     int status = kv_check_range(compare->range, settings, ret_error);
 
@@ -171,6 +182,16 @@ order_of_value(struct kv_machine *machine, const struct kv_string *string, struc
     return kv_string_compare(&machine->store, string, &operand);
 }
 
+/* M10: whether a tombstone at or below the key's floor is still there differs between nodes. */
+static bool was_deleted_after(struct kv_machine *machine, struct kv_slice key, int64_t revision)
+{
+    const struct kv_key_span span = kv_span_of_key(key);
+    const struct kv_record *tombstone = kv_tree_find(&machine->store.tree, key);
+
+    return tombstone && tombstone->mod_revision > revision &&
+           tombstone->mod_revision > kv_past_floor(&machine->store, &span);
+}
+
 /* record NULL: the key is absent. */
 static bool
 compare_key(struct kv_machine *machine, const Kv__Compare *compare, const struct kv_record *record)
@@ -209,6 +230,11 @@ compare_key(struct kv_machine *machine, const Kv__Compare *compare, const struct
         return holds(comparison, order_of(kv.type, compare->type));
     case KV__COMPARE__OPERAND_EXISTS:
         return holds(comparison, order_of(record != NULL, compare->exists != 0));
+    case KV__COMPARE__OPERAND_ABSENT_SINCE:
+        return holds(comparison,
+                     record || was_deleted_after(machine,
+                                                 kv_slice_of_proto(compare->range->start),
+                                                 compare->absent_since));
     default:
         return compare_collection(machine, compare, record);
     }
@@ -225,7 +251,7 @@ int kv_compare(struct kv_machine *machine,
     bool is_empty = true;
     int status = 0;
 
-    if (range->special == KV__KEY_RANGE__SPECIAL__NONE && range->end.len == 0) {
+    if (is_of_one_key(compare)) {
         const struct kv_record *record =
             kv_store_get(&machine->store, kv_slice_of_proto(range->start));
 

@@ -21,6 +21,11 @@ enum {
     PRESENT_BYTES = 2,       /* of one boolean in a reply */
     LONG_ELEMENT_BYTES = 1024,
     COMPARED_STEP_BYTES = 256,
+    /* From this version on, each element that a call works on gives back a part of script-steps. So
+     * much of the store's bytes, or of those written, pay for one such element. */
+    REFUNDS_VERSION = 12,
+    REFUND_PARTS = 20000,
+    REFUND_BYTES = 16,
     FREE_IMAGE_BYTES = KV_LUA_MEMORY_BYTES / KV_LUA_FREE_TEXTS_MAX / 2,
 };
 
@@ -228,7 +233,9 @@ find(const struct kv_machine *machine, enum kv_scripts_kind kind, struct kv_slic
 struct script {
     struct kv_machine *machine;
     struct kv_answer *answer;
-    uint64_t own_elements; /* of Lua itself; from version 11 on also one for each call */
+    uint64_t own_elements;   /* of Lua itself; from version 11 on also one for each call */
+    uint64_t refunded_steps; /* of those elements */
+    uint64_t n_refunds, n_refunds_max;
     bool has_written;
 };
 
@@ -252,7 +259,7 @@ static int check_steps(const struct script *script)
 {
     const uint64_t most = script->machine->settings.script_steps;
 
-    return script->own_elements <= most / KV_LUA_STEPS_PER_ELEMENT
+    return script->own_elements * KV_LUA_STEPS_PER_ELEMENT - script->refunded_steps <= most
                ? 0
                : kv_script_refuse(&script->answer->refusal,
                                   "script-steps",
@@ -372,6 +379,19 @@ static void charge_long_elements(struct script *script, const Kv__Request *reque
     }
 }
 
+/* So a script can work through all data. A loop without calls gets nothing back, and one that reads
+ * the same keys again and again soon gets no more. */
+static void refund(struct script *script, uint64_t work, uint64_t written_bytes)
+{
+    const uint64_t steps = script->machine->settings.script_steps / REFUND_PARTS;
+
+    script->n_refunds_max += written_bytes / REFUND_BYTES;
+    work = kv_min_u64(work, script->n_refunds_max - script->n_refunds);
+    script->n_refunds += work;
+    script->refunded_steps = kv_min_u64(script->refunded_steps + work * steps,
+                                        script->own_elements * KV_LUA_STEPS_PER_ELEMENT);
+}
+
 static int execute(void *arg, const Kv__Request *request, const Kv__Reply **ret_reply)
 {
     struct script *script = arg;
@@ -400,6 +420,12 @@ static int execute(void *arg, const Kv__Request *request, const Kv__Reply **ret_
         kv_cover_begin(&machine->store.cover, request);
         status = kv_run_alone(machine, request, call);
         kv_cover_end(&machine->store.cover);
+        if (status == 0 && kv_machine_version(machine) >= REFUNDS_VERSION) {
+            refund(script,
+                   machine->store.work - work,
+                   call->reply.code == KV__CODE__OK ? machine->store.written_bytes - written_bytes
+                                                    : 0);
+        }
         charge_long_elements(script, request, machine->store.work - work);
     }
     if (status != 0) {
@@ -544,7 +570,9 @@ int kv_run_script(struct kv_machine *machine, const Kv__Request *request, struct
     const struct kv_caller *caller = &machine->caller;
     const bool is_replayed =
         !machine->reading && machine->applied_index <= machine->unobserved_index;
-    struct script script = {.machine = machine, .answer = answer};
+    struct script script = {.machine = machine,
+                            .answer = answer,
+                            .n_refunds_max = kv_machine_live_bytes(machine) / REFUND_BYTES};
     struct kv_script_run run = {
         .command = request->script,
         .is_read_only = is_read || request->script->read_only,

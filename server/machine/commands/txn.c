@@ -5,7 +5,9 @@
  *
  * A transaction within one is an operation like others. How deep they go is checked before anything
  * looks into them, so the recursion here is bounded by KV_TXN_DEPTH_MAX. */
+#include "common/assert.h"
 #include "proto/pack.h"
+#include "proto/unpack.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/commands/notices.h"
 #include "server/machine/commands/shards/slots.h"
@@ -15,8 +17,15 @@
 
 /* Of one reply within the list of them. */
 enum { REPLY_OVERHEAD_BYTES = 8 };
-/* What the answer of an operation counts against the allowance. */
-enum { ANSWER_BYTES = 1024 };
+enum {
+    /* What the answer of an operation counts against the allowance. */
+    ANSWER_BYTES = 1024,
+    /* A branch of more operations keeps only a copy of each reply that packs into few bytes. */
+    SHORT_BRANCH_OPERATIONS = 4096,
+    COPIED_REPLY_BYTES_MAX = 64,
+    COPY_BYTES = 192,
+    COPIES_VERSION = 12,
+};
 _Static_assert(sizeof(struct kv_answer) <= ANSWER_BYTES + KV_HELD_ELEMENT_BYTES, "it is counted");
 
 /* ---------------------------------------------------------------- without the state */
@@ -102,6 +111,10 @@ static int check_txn(struct check *check, const Kv__Txn *txn, unsigned depth)
                             KV_INVALID,
                             "transactions are nested deeper than %u",
                             KV_TXN_DEPTH_MAX);
+    }
+    if (txn->n_compressed > 0) {
+        return kv_error_set(
+            check->ret_error, KV_INVALID, "compressed is for the nodes alone: send the operations");
     }
     if (txn->is_group && (!txn->each_alone || txn->n_compares > 0 || txn->n_otherwise > 0)) {
         return kv_error_set(check->ret_error,
@@ -358,6 +371,27 @@ static void take_error(struct kv_answer *answer, const struct kv_answer *failed,
     answer->refusal.hint.operation = (uint32_t)i;
 }
 
+/* Returns the reply of an operation in a long branch. *answer becomes NULL if that needs it. */
+static Kv__Reply *keep_reply(struct kv_machine *machine, struct kv_answer **answer, uint64_t size)
+{
+    Kv__Reply *reply = &(*answer)->reply;
+    uint8_t *packed;
+
+    if (reply->code != KV__CODE__OK || size > COPIED_REPLY_BYTES_MAX) {
+        machine->store.held.scratch_bytes += ANSWER_BYTES - COPY_BYTES;
+        *answer = NULL;
+        return reply;
+    }
+    packed = kv_reply_alloc(machine, size);
+    reply = kv_proto_unpack_in(&machine->store.arena,
+                               &kv__reply__descriptor,
+                               kv_slice_of(packed, kv_proto_pack(&reply->base, packed)));
+    if (!reply) {
+        kv_out_of_memory("a transaction");
+    }
+    return reply;
+}
+
 static int run_branch(struct kv_machine *machine,
                       const Kv__Txn *txn,
                       const struct plan *plan,
@@ -367,11 +401,15 @@ static int run_branch(struct kv_machine *machine,
     Kv__TxnResult *result = &answer->result.txn;
     struct room room = room_of(machine, txn);
     const bool is_group = txn->is_group && machine->store.shards && machine->routed->txn == txn;
+    const size_t n = plan->succeeded ? txn->n_then : txn->n_otherwise;
+    const bool is_long =
+        n > SHORT_BRANCH_OPERATIONS && kv_machine_version(machine) >= COPIES_VERSION;
+    struct kv_answer *one = NULL;
 
     kv__txn_result__init(result);
     result->succeeded = plan->succeeded;
-    result->n_replies = plan->succeeded ? txn->n_then : txn->n_otherwise;
-    machine->store.held.scratch_bytes += result->n_replies * ANSWER_BYTES;
+    result->n_replies = n;
+    machine->store.held.scratch_bytes += n * (is_long ? COPY_BYTES : ANSWER_BYTES);
     if (kv_store_gives_up(&machine->store, result->n_replies) ||
         kv_held_check(&machine->store.held, 0, &answer->refusal) != 0) {
         return KV_TOO_LARGE;
@@ -381,9 +419,10 @@ static int run_branch(struct kv_machine *machine,
         const bool is_planned =
             plan->nested && operations[i]->command_case == KV__REQUEST__COMMAND_TXN;
         const struct step step = {operations[i], is_planned ? &plan->nested[i] : NULL};
-        struct kv_answer *one = kv_reply_alloc(machine, sizeof *one);
+        const uint64_t left_bytes = room.left_bytes;
         int status;
 
+        one = one && is_long ? one : kv_reply_alloc(machine, sizeof *one);
         kv_answer_init(one);
         if (is_group) {
             kv_slots_enter(machine, operations[i]);
@@ -394,7 +433,9 @@ static int run_branch(struct kv_machine *machine,
             take_error(answer, one, i);
             return status;
         }
-        result->replies[i] = &one->reply;
+        result->replies[i] =
+            is_long ? keep_reply(machine, &one, left_bytes - room.left_bytes - REPLY_OVERHEAD_BYTES)
+                    : &one->reply;
     }
     KV_ANSWER(answer, TXN, txn, txn);
     return 0;

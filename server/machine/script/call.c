@@ -324,8 +324,11 @@ static void execute(struct kv_script_engine *engine, struct kv_redis_call *call)
         return;
     }
     if (reply->result_case == KV__REPLY__RESULT_PUBLISH) {
+        const uint64_t n = reply->publish->receivers;
+
         kv_redis_write_integer(call->out,
-                               kv_subscribed_has(engine->run->subscribed, call->words[1]));
+                               n > 0 ? (int64_t)n
+                                     : kv_subscribed_has(engine->run->subscribed, call->words[1]));
         return;
     }
     charge_matching(call, reply);

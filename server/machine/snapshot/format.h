@@ -45,6 +45,8 @@
  *            was dropped; the key is its name
  *   MESSAGE  one for each, in the order of their publication: u64 revision, number in it, cluster
  *            time; key is the topic, value the payload; type 1 (machine version 12): by Redis
+ *   SUBSCRIBERS
+ *            one for each record of coordination/subscribers.h (machine version 12), ascending
  *   DROPPED  one for each large collection that an archived event has ended: u64 number; type
  *   BASE     a live key as of the base revision, by ascending key: u64 mod revision, create
  *            revision, version; type. From machine version 11 on, a key that was not live then may
@@ -123,6 +125,7 @@ enum kv_item_kind {
     KV_ITEM_TOPICS = 48,
     KV_ITEM_TOPIC = 49,
     KV_ITEM_MESSAGE = 50,
+    KV_ITEM_SUBSCRIBERS = 51,
     KV_ITEM_DROPPED = 63,
     KV_ITEM_BASE = 64,
     KV_ITEM_ELEMENT = 65,

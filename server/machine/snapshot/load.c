@@ -128,6 +128,7 @@ static size_t fixed_size_of(enum kv_item_kind kind)
     case KV_ITEM_ROLE:
     case KV_ITEM_USER:
     case KV_ITEM_QUOTA:
+    case KV_ITEM_SUBSCRIBERS:
         break;
     }
     return 0;
@@ -137,10 +138,10 @@ static bool is_known(unsigned kind)
 {
     return (kind >= KV_ITEM_HEAD && kind <= KV_ITEM_ARCHIVE_MARKS) || kind == KV_ITEM_SESSIONS ||
            kind == KV_ITEM_SESSION || kind == KV_ITEM_WAITERS || kind == KV_ITEM_WAITER ||
-           kind == KV_ITEM_LEASES || kind == KV_ITEM_TOPICS || kind == KV_ITEM_TOPIC ||
-           kind == KV_ITEM_MESSAGE || (kind >= KV_ITEM_DROPPED && kind <= KV_ITEM_ARCHIVED) ||
-           kind == KV_ITEM_CHANGE || kind == KV_ITEM_ELEMENT_CHANGE || kind == KV_ITEM_EVICTED ||
-           kind == KV_ITEM_USE || kind == KV_ITEM_CREATED || kind == KV_ITEM_END ||
+           kind == KV_ITEM_LEASES || (kind >= KV_ITEM_TOPICS && kind <= KV_ITEM_SUBSCRIBERS) ||
+           (kind >= KV_ITEM_DROPPED && kind <= KV_ITEM_ARCHIVED) || kind == KV_ITEM_CHANGE ||
+           kind == KV_ITEM_ELEMENT_CHANGE || kind == KV_ITEM_EVICTED || kind == KV_ITEM_USE ||
+           kind == KV_ITEM_CREATED || kind == KV_ITEM_END ||
            (kind >= KV_ITEM_PROTECTED && kind <= KV_ITEM_MOVES) || kind == KV_ITEM_MOVED;
 }
 
@@ -537,6 +538,8 @@ load_item(struct kv_machine_loader *loader, const struct kv_item *item, struct k
         return kv_loader_element_change(loader, item, ret_error);
     case KV_ITEM_CREATED:
         return kv_loader_created(loader, item, ret_error);
+    case KV_ITEM_SUBSCRIBERS:
+        return kv_loader_subscribers(loader, item, ret_error);
     case KV_ITEM_EVICTED:
         return kv_loader_evicted(loader, item, ret_error);
     case KV_ITEM_USE:

@@ -116,7 +116,7 @@ int kv_loader_protected(struct kv_machine_loader *loader,
                         struct kv_error *ret_error);
 /* At the end: counts the leases and sessions of each user. */
 void kv_loader_count_owned(struct kv_machine *machine);
-/* topics.c: the three kinds of topics. */
+/* topics.c: the three kinds of topics, and that of subscribers. */
 int kv_loader_topics(struct kv_machine_loader *loader,
                      const struct kv_item *item,
                      struct kv_error *ret_error);
@@ -126,6 +126,9 @@ int kv_loader_topic(struct kv_machine_loader *loader,
 int kv_loader_message(struct kv_machine_loader *loader,
                       const struct kv_item *item,
                       struct kv_error *ret_error);
+int kv_loader_subscribers(struct kv_machine_loader *loader,
+                          const struct kv_item *item,
+                          struct kv_error *ret_error);
 /* Behind the last item: are all there that were said to be? */
 int kv_loader_finish_topics(const struct kv_machine_loader *loader,
                             struct kv_error *ret_error) KV_MUST_CHECK;

@@ -103,6 +103,16 @@ int kv_loader_message(struct kv_machine_loader *loader,
     return 0;
 }
 
+int kv_loader_subscribers(struct kv_machine_loader *loader,
+                          const struct kv_item *item,
+                          struct kv_error *ret_error)
+{
+    return kv_subscribers_append(&loader->machine->subscribers, item->key, item->value)
+               ? 0
+               : kv_loader_refuse(
+                     loader, KV_CORRUPT, ret_error, "a count of subscribers is malformed");
+}
+
 int kv_loader_finish_topics(const struct kv_machine_loader *loader, struct kv_error *ret_error)
 {
     const struct kv_topics *topics = &loader->machine->topics;

@@ -104,6 +104,7 @@ static int open_view(struct kv_machine *machine, bool has_past, struct kv_machin
     kv_tree_pin(&machine->leases.by_id, &view->leases, NULL);
     kv_tree_pin(&machine->topics.names, &view->topics, NULL);
     kv_tree_pin(&machine->topics.messages, &view->messages, NULL);
+    kv_tree_pin(&machine->subscribers.records, &view->subscribers, NULL);
     *ret_view = view;
     return 0;
 }
@@ -130,6 +131,7 @@ void kv_machine_view_close(struct kv_machine *machine, struct kv_machine_view *v
     kv_tree_unpin(&machine->leases.by_id, &view->leases);
     kv_tree_unpin(&machine->topics.names, &view->topics);
     kv_tree_unpin(&machine->topics.messages, &view->messages);
+    kv_tree_unpin(&machine->subscribers.records, &view->subscribers);
     free_view(view);
 }
 
@@ -277,6 +279,19 @@ static bool message_item(struct kv_machine_view *view, struct item *item)
     return true;
 }
 
+static bool subscribers_item(const struct kv_machine_view *view, struct item *item)
+{
+    const struct kv_record *record = kv_tree_cursor_get(&view->cursor);
+
+    if (!record) {
+        return false;
+    }
+    item->kind = KV_ITEM_SUBSCRIBERS;
+    item->key = kv_record_key(record);
+    item->value = kv_record_value(record);
+    return true;
+}
+
 static size_t leases_of_item(const struct kv_machine_view *view)
 {
     size_t left = kv_tree_count(&view->leases.view) - view->at;
@@ -421,6 +436,8 @@ static bool next_item(struct kv_machine_view *view, struct item *item)
         return topic_item(view, item);
     case STEP_MESSAGE:
         return message_item(view, item);
+    case STEP_SUBSCRIBERS:
+        return subscribers_item(view, item);
     case STEP_BASE:
         return kv_view_base_item(view, item);
     case STEP_ELEMENTS:
@@ -464,6 +481,7 @@ static void advance(struct kv_machine_view *view, const struct item *item)
         return;
     case STEP_TOPIC:
     case STEP_MESSAGE:
+    case STEP_SUBSCRIBERS:
     case STEP_USES:
         kv_tree_next(&view->cursor);
         return;
@@ -537,6 +555,8 @@ static void begin_step(struct kv_machine_view *view, enum step step)
         kv_tree_seek(&view->topics.view, kv_slice_of(NULL, 0), &view->cursor);
     } else if (step == STEP_MESSAGE) {
         kv_tree_seek(&view->messages.view, kv_slice_of(NULL, 0), &view->cursor);
+    } else if (step == STEP_SUBSCRIBERS) {
+        kv_tree_seek_first(&view->subscribers.view, &view->cursor);
     } else if (step == STEP_DROPPED || step == STEP_ARCHIVED) {
         view->past.next = view->past.events;
     } else if (step == STEP_BASE) {

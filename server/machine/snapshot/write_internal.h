@@ -31,6 +31,7 @@ enum step {
     STEP_TOPICS,
     STEP_TOPIC,
     STEP_MESSAGE,
+    STEP_SUBSCRIBERS,
     STEP_DROPPED,
     STEP_BASE,
     STEP_ELEMENTS,
@@ -64,6 +65,7 @@ struct kv_machine_view {
     struct kv_tree_pin elements;
     struct kv_tree_pin topics; /* names */
     struct kv_tree_pin messages;
+    struct kv_tree_pin subscribers;
     struct kv_topic_position topics_floor;
     uint8_t topics_lost_until[8]; /* little endian */
     size_t topics_lost_bytes;     /* 0: nothing was */

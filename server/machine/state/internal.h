@@ -6,6 +6,7 @@
 #include "server/machine/access/users.h"
 #include "server/machine/coordination/leases.h"
 #include "server/machine/coordination/sessions.h"
+#include "server/machine/coordination/subscribers.h"
 #include "server/machine/coordination/topics.h"
 #include "server/machine/coordination/waiters.h"
 #include "server/machine/script/stored.h"
@@ -44,6 +45,7 @@ struct kv_machine {
     struct kv_sessions sessions;
     struct kv_waiters waiters;
     struct kv_topics topics;
+    struct kv_subscribers subscribers;
     struct kv_users users;
     struct kv_scripts *scripts;
     struct kv_machine_defrag defrag;

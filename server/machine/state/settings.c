@@ -36,6 +36,7 @@ static const struct kv_gate memory_gate = {
     .since = 12, .message = "setting", .name = "memory-room"};
 static const struct kv_gate short_gate = {
     .since = 12, .message = "setting", .name = "short-history"};
+static const struct kv_gate wide_gate = {.since = 12, .message = "setting", .name = "redis-wide"};
 
 /* In the order of the versions that they need. */
 static const struct kv_setting settings_table[] = {
@@ -305,6 +306,15 @@ static const struct kv_setting settings_table[] = {
      .gate = &short_gate,
      .is_unlisted = true,
      .since_12.value = KV_SHORT_HISTORY_UNTIL_CHOSEN},
+    {"redis-wide",
+     offsetof(struct kv_machine_settings, redis_wide),
+     0,
+     0,
+     1,
+     "flag",
+     .help = "1: PUBLISH, PUBSUB and CLIENT LIST, KILL and UNBLOCK of Redis cover all members",
+     .gate = &wide_gate,
+     .is_unlisted = true},
 };
 enum { N_SETTINGS = sizeof settings_table / sizeof settings_table[0] };
 

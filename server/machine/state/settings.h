@@ -59,6 +59,7 @@ struct kv_machine_settings {
     uint64_t eviction_policy;    /* enum kv_eviction_policy */
     uint64_t leader_leases;      /* 1: reads may rely on the rate of clocks */
     uint64_t upgrade_hold;       /* 1: as KV_UPGRADE_HOLD_KEY, which only one shard can have */
+    uint64_t redis_wide;         /* 1: counts and lists for Redis clients cover all members */
     uint64_t cache_prefix_size;  /* 0: nothing is evicted */
     char cache_prefix[KV_CACHE_PREFIX_BYTES_MAX + 1]; /* ends with a zero byte */
 };

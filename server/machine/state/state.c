@@ -30,6 +30,7 @@ int kv_machine_open(struct kv_machine **ret_machine)
     kv_sessions_init(&machine->sessions);
     kv_waiters_init(&machine->waiters);
     kv_topics_init(&machine->topics, &machine->store.slabs);
+    kv_subscribers_init(&machine->subscribers, &machine->store.slabs);
     kv_settings_init(&machine->settings);
     kv_buf_init(&machine->defrag.key, UINT16_MAX);
     machine->reclaim_per_entry = KV_RECLAIM_PER_ENTRY;
@@ -52,6 +53,7 @@ void kv_machine_close(struct kv_machine *machine)
     (void)XXH3_freeState(machine->command_hash);
     kv_waiters_deinit(&machine->waiters);
     kv_topics_deinit(&machine->topics);
+    kv_subscribers_deinit(&machine->subscribers);
     kv_users_deinit(&machine->users);
     kv_scripts_release(machine->scripts);
     kv_script_engine_close(machine->engine);
@@ -149,7 +151,7 @@ uint64_t kv_machine_state_hash(const struct kv_machine *machine)
            machine->leases.hash + kv_users_hash(&machine->users) +
            kv_quotas_hash(&machine->store.quotas) + kv_cache_hash(&machine->store.cache) +
            kv_scripts_hash(machine->scripts) + kv_shards_hash(machine->store.shards) +
-           kv_moves_hash(machine->store.moves);
+           kv_moves_hash(machine->store.moves) + machine->subscribers.hash;
 }
 
 void kv_machine_count_revision(struct kv_machine *machine)

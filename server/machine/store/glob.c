@@ -96,7 +96,7 @@ static int add_place(struct parser *parser, const struct set *set)
     }
     for (unsigned byte = 0; glob && byte < 256; byte++) {
         if (set->bits[byte / 64] >> byte % 64 & 1) {
-            glob->passes[byte][place / 64] |= UINT64_C(1) << place % 64;
+            glob->passes[place / 64][byte] |= UINT64_C(1) << place % 64;
         }
     }
     return 0;
@@ -185,14 +185,16 @@ bool kv_glob_match(const struct kv_glob *glob, struct kv_slice text, uint64_t *w
     if (text.size < glob->prefix_size || memcmp(text.data, glob->prefix, glob->prefix_size) != 0) {
         return false;
     }
+    if (glob->n_places == 0) {
+        return text.size == glob->prefix_size || glob->stays[0] != 0;
+    }
     for (size_t i = glob->prefix_size; i < text.size; i++) {
-        const uint64_t *passes = glob->passes[text.data[i]];
         uint64_t carry = 0;
         uint64_t any = 0;
 
         *work += glob->n_words;
         for (size_t word = 0; word < glob->n_words; word++) {
-            const uint64_t passed = places[word] & passes[word];
+            const uint64_t passed = places[word] & glob->passes[word][text.data[i]];
 
             places[word] = (places[word] & glob->stays[word]) | passed << 1 | carry;
             carry = passed >> 63;

@@ -7,9 +7,11 @@
 
 #include "common/list.h"
 #include "common/names.h"
+#include "common/text/prefixes.h"
 #include "server/machine/events/messages.h"
 #include "server/machine/script/subscribed.h"
 #include "server/machine/state/changes.h"
+#include "server/node/subscriptions/counts.h"
 #include "server/node/subscriptions/subscription.h"
 
 /* The first member of a subscription to a channel, and of a tracker. */
@@ -26,7 +28,12 @@ struct kv_audience {
     size_t n;
     bool is_lost;         /* all its receivers are */
     struct kv_glob *glob; /* of a pattern */
-    struct kv_audience *next_pattern;
+    struct kv_prefixed in_patterns;
+    /* For counts.h. An audience with a change stays after its last seat. */
+    uint32_t n_counted; /* subscribers that have begun, and are not ending */
+    bool was_reported, is_uncounted;
+    uint64_t change; /* its number; 0: none waits for a report */
+    struct kv_dlink in_changed;
     /* Of a prefix, while changes are announced: a bit for each that it covers. */
     uint64_t changed;
     struct kv_audience *next_changed;
@@ -45,8 +52,10 @@ struct kv_channels {
     struct kv_names names;     /* audiences; and tracked keys, whose scope is their tracker */
     struct kv_dlist receivers; /* the newest first */
     bool has_lost;
-    struct kv_audience *patterns;
+    struct kv_prefixes patterns; /* their audiences */
     size_t n_patterns;
+    uint64_t pattern_bytes; /* of these, compiled */
+    struct kv_counts counts;
     size_t n_subscribers;
     size_t n_keyspace;      /* subscribers that a keyspace notification may reach */
     uint64_t bytes;         /* of the names of subscribers and of prefixes */
@@ -102,12 +111,18 @@ int kv_audience_join(struct kv_node *node,
 /* Returns the seats for a delivery to all of them. The list is empty if audience is NULL, or if the
  * turn has visited too many seats. Then these receivers are lost. */
 struct kv_dlist kv_audience_visit(struct kv_node *node, struct kv_audience *audience);
-/* Frees the audience with its last seat. */
+/* Frees the audience if it has no seat, and no change to report. */
+void kv_audience_release(struct kv_node *node, struct kv_audience *audience);
+/* Takes the seat from its audience, and releases that. */
 void kv_audience_leave(struct kv_node *node, struct kv_seat *seat);
 
 /* --- node_channel.c --- */
 /* Of an op that listens to a channel, a pattern or a shard. NULL: no memory. */
 struct kv_subscription *kv_channel_new(struct kv_node *node, struct kv_op *op);
+/* Tells whether a cancelled subscription stays until the table of subscribers has lost it. */
+bool kv_channel_ends_later(struct kv_node *node, struct kv_subscription *sub);
+/* Confirms or ends the subscription that has waited for that table. */
+void kv_channel_go_on(struct kv_node *node, struct kv_count_waiter *waiter);
 /* Gets each message that the machine has published. */
 void kv_channels_published(struct kv_node *node, const struct kv_topic_message *message);
 /* Delivers and answers a Publish without the log, if that is sound. False: nothing was done. */

@@ -1,4 +1,5 @@
 /* Subscribers of channels, and the keyspace notifications that they get (channel.h). */
+#include "common/budget.h"
 #include "proto/bytes.h"
 #include "proto/keyspace.h"
 #include "server/machine/commands/cluster/topic.h"
@@ -18,6 +19,8 @@ enum { EFFORT_STEPS = 128 };
 struct subscriber {
     struct kv_receiver receiver; /* first */
     struct kv_seat seat;         /* it has its audience from the start, and listens once begun */
+    struct kv_count_waiter waiter;
+    bool is_counted; /* in n_counted of its audience */
 };
 
 static struct subscriber *subscriber_of(const struct kv_subscription *sub)
@@ -58,6 +61,16 @@ static void lose_patterns(struct kv_node *node)
     node->channels.match_work = UINT64_MAX;
 }
 
+/* Returns the next pattern whose literal start the name has, or the first one for NULL. */
+static struct kv_audience *
+next_pattern(const struct kv_channels *channels, struct kv_slice name, struct kv_audience *former)
+{
+    struct kv_prefixed *next =
+        kv_prefixes_next(&channels->patterns, name, former ? &former->in_patterns : NULL);
+
+    return next ? KV_CONTAINER_OF(next, struct kv_audience, in_patterns) : NULL;
+}
+
 /* As in redis, no pattern matches the empty name. */
 static void deliver_to_patterns(struct kv_node *node, struct delivery *delivery)
 {
@@ -70,9 +83,9 @@ static void deliver_to_patterns(struct kv_node *node, struct delivery *delivery)
     }
     const uint64_t work_before = channels->match_work;
 
-    for (struct kv_audience *audience = channels->patterns;
+    for (struct kv_audience *audience = next_pattern(channels, name, NULL);
          audience && name.size > 0 && channels->match_work != UINT64_MAX;
-         audience = audience->next_pattern) {
+         audience = next_pattern(channels, name, audience)) {
         if (channels->match_work >= KV_CHANNEL_MATCH_WORK_MAX) {
             lose_patterns(node);
         } else if (kv_glob_match(audience->glob, name, &channels->match_work)) {
@@ -93,7 +106,7 @@ deliver(struct kv_node *node, const struct kv_topic_message *message, const stru
     struct delivery delivery = {{KV_PUSH_MESSAGE, message->topic, message->payload}, key, NULL};
 
     deliver_to(node, kv_audience_find(node, scope, message->topic), &delivery);
-    if (!message->is_sharded && node->channels.patterns) {
+    if (!message->is_sharded && node->channels.n_patterns > 0) {
         deliver_to_patterns(node, &delivery);
     }
     kv_shared_release(delivery.item);
@@ -101,10 +114,10 @@ deliver(struct kv_node *node, const struct kv_topic_message *message, const stru
 
 size_t kv_channels_count(const struct kv_node *node, struct kv_slice channel, uint64_t *work)
 {
-    const struct kv_audience *audience = kv_audience_find(node, KV_LISTENS_TO_CHANNEL, channel);
+    struct kv_audience *audience = kv_audience_find(node, KV_LISTENS_TO_CHANNEL, channel);
     size_t n = audience ? audience->n : 0;
 
-    for (audience = node->channels.patterns; audience; audience = audience->next_pattern) {
+    for (audience = NULL; (audience = next_pattern(&node->channels, channel, audience));) {
         n += kv_glob_match(audience->glob, channel, work) ? audience->n : 0;
     }
     return n;
@@ -270,41 +283,77 @@ static bool may_get_notices(const struct kv_audience *audience)
                   glob->prefix_size < start.size ? glob->prefix_size : start.size) == 0;
 }
 
+/* A node may always have KV_NODE_PATTERNS_MAX patterns, and more by its memory. */
+static bool has_room_for_pattern(const struct kv_channels *channels)
+{
+    return channels->n_patterns < KV_NODE_PATTERNS_MAX ||
+           channels->pattern_bytes <
+               kv_budget_bound(KV_CHANNEL_PATTERN_BYTES_MAX, KV_BUDGET_SUBSCRIPTIONS_SHARE);
+}
+
 static int
 add_pattern(struct kv_channels *channels, struct kv_audience *audience, struct kv_error *ret_error)
 {
-    struct kv_glob *glob;
-    int status;
+    struct kv_glob glob;
+    const int status = kv_glob_compile(audience->name.text, &glob, ret_error);
 
-    if (channels->n_patterns >= KV_NODE_PATTERNS_MAX) {
-        return kv_error_set(ret_error,
-                            KV_BUSY,
-                            "this node has %u different patterns of channels: use another",
-                            KV_NODE_PATTERNS_MAX);
-    }
-    glob = malloc(sizeof *glob);
-    status = glob ? kv_glob_compile(audience->name.text, glob, ret_error)
-                  : kv_error_set(ret_error, KV_BUSY, "no memory for a pattern");
     if (status != 0) {
-        free(glob);
         return status;
     }
-    audience->glob = glob;
-    audience->next_pattern = channels->patterns;
-    channels->patterns = audience;
+    if (!has_room_for_pattern(channels)) {
+        return kv_error_set(ret_error,
+                            KV_BUSY,
+                            "this node has %zu different patterns of channels, and no memory for "
+                            "more (option memory-limit): use another",
+                            channels->n_patterns);
+    }
+    audience->glob = malloc(kv_glob_used_bytes(&glob));
+    if (!audience->glob || kv_prefixes_add(&channels->patterns,
+                                           &audience->in_patterns,
+                                           kv_slice_of(glob.prefix, glob.prefix_size)) != 0) {
+        free(audience->glob);
+        audience->glob = NULL;
+        return kv_error_set(ret_error, KV_BUSY, "no memory for a pattern");
+    }
+    memcpy(audience->glob, &glob, kv_glob_used_bytes(&glob));
+    channels->pattern_bytes += kv_glob_used_bytes(&glob);
     channels->n_patterns++;
     return 0;
 }
 
-static void remove_pattern(struct kv_channels *channels, const struct kv_audience *audience)
+static void remove_pattern(struct kv_channels *channels, struct kv_audience *audience)
 {
-    struct kv_audience **link = &channels->patterns;
-
-    while (*link != audience) {
-        link = &(*link)->next_pattern;
-    }
-    *link = audience->next_pattern;
+    kv_prefixes_remove(&channels->patterns, &audience->in_patterns);
+    channels->pattern_bytes -= kv_glob_used_bytes(audience->glob);
     channels->n_patterns--;
+    free(audience->glob);
+    audience->glob = NULL;
+}
+
+static void set_counted(struct kv_node *node, struct subscriber *subscriber, bool is_counted)
+{
+    if (subscriber->is_counted != is_counted) {
+        subscriber->is_counted = is_counted;
+        subscriber->seat.audience->n_counted += is_counted ? 1u : UINT32_MAX;
+        kv_counts_stop_waiting(node, &subscriber->waiter);
+        kv_counts_change(node, subscriber->seat.audience);
+    }
+}
+
+static void confirm(struct kv_node *node, struct subscriber *subscriber)
+{
+    kv_receiver_send_one(node, &subscriber->receiver, &(struct kv_push){.kind = KV_PUSH_BEGUN});
+}
+
+void kv_channel_go_on(struct kv_node *node, struct kv_count_waiter *waiter)
+{
+    struct subscriber *subscriber = KV_CONTAINER_OF(waiter, struct subscriber, waiter);
+
+    if (subscriber->is_counted) {
+        confirm(node, subscriber);
+    } else {
+        kv_node_cancel(node, subscriber->receiver.common.op);
+    }
 }
 
 static int begin(struct kv_node *node, struct kv_subscription *sub, struct kv_error *ret_error)
@@ -321,16 +370,21 @@ static int begin(struct kv_node *node, struct kv_subscription *sub, struct kv_er
     node->channels.n_subscribers++;
     node->channels.n_keyspace += may_get_notices(audience);
     kv_channels_ask_machine(node);
-    kv_receiver_send_one(node, &subscriber->receiver, &(struct kv_push){.kind = KV_PUSH_BEGUN});
+    set_counted(node, subscriber, true);
+    if (!kv_counts_await(node, &subscriber->waiter)) {
+        confirm(node, subscriber);
+    }
     return 0;
 }
 
 static void free_subscriber(struct kv_node *node, struct kv_subscription *sub)
 {
     struct subscriber *subscriber = subscriber_of(sub);
-    const struct kv_audience *audience = subscriber->seat.audience;
+    struct kv_audience *audience = subscriber->seat.audience;
     struct kv_channels *channels = &node->channels;
 
+    set_counted(node, subscriber, false);
+    kv_counts_stop_waiting(node, &subscriber->waiter);
     if (sub->begun) {
         channels->n_subscribers--;
         channels->n_keyspace -= may_get_notices(audience);
@@ -364,6 +418,17 @@ static const struct kv_subscription_kind channel_kind = {
     .leave = kv_receiver_stay,
     .free = free_subscriber,
 };
+
+bool kv_channel_ends_later(struct kv_node *node, struct kv_subscription *sub)
+{
+    struct subscriber *subscriber = subscriber_of(sub);
+
+    if (sub->kind != &channel_kind || !subscriber->is_counted) {
+        return false;
+    }
+    set_counted(node, subscriber, false);
+    return kv_counts_await(node, &subscriber->waiter);
+}
 
 struct kv_subscription *kv_channel_new(struct kv_node *node, struct kv_op *op)
 {

@@ -78,7 +78,7 @@ void kv_hold_turn(struct kv_node *node)
     if (read != 0) {
         note_need(node, read);
     }
-    if (!kv_machine_wants_holds(node->machine) || !kv_node_may_report(node)) {
+    if (!kv_machine_wants_holds(node->machine) || !kv_node_may_report(node, &node->reads.report)) {
         return;
     }
     now_ms = kv_node_now_ns(node) / 1000000;
@@ -100,5 +100,5 @@ void kv_hold_turn(struct kv_node *node)
     holds->proposed_at = kv_machine_revision(node->machine);
     request.command_case = KV__REQUEST__COMMAND_HISTORY_HOLD;
     request.history_hold = &hold;
-    kv_node_report(node, &request);
+    (void)kv_node_report(node, &node->reads.report, &request);
 }

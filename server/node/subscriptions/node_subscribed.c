@@ -1,4 +1,5 @@
-/* The filter of subscribed channels, on its way from each node into the leader's entries. */
+/* The filter of subscribed channels, on its way from each node into the leader's entries. From
+ * machine version 12 on the table of counts.h takes its place. */
 #include "server/node/node_internal.h"
 
 void kv_channels_count_subscriber(struct kv_channels *channels,
@@ -17,9 +18,19 @@ void kv_channels_count_subscriber(struct kv_channels *channels,
     }
 }
 
+/* An upgrade needs the filter until the table has the subscribers from before it. */
+static uint64_t own_filter(const struct kv_node *node)
+{
+    const struct kv_counts *counts = &node->channels.counts;
+
+    return counts->is_active && counts->n_applied >= counts->filter_until
+               ? 0
+               : node->channels.subscribed;
+}
+
 uint64_t kv_channels_subscribed(const struct kv_node *node)
 {
-    uint64_t filter = node->channels.subscribed;
+    uint64_t filter = own_filter(node);
 
     for (size_t i = 0; i < node->n_peers; i++) {
         filter |= node->peers[i].id != 0 ? node->peers[i].subscribed : 0;
@@ -32,7 +43,7 @@ static void send_to(struct kv_node *node, struct kv_node_peer *peer)
     Kv__PeerMessage message = KV__PEER_MESSAGE__INIT;
     Kv__Subscribed subscribed = KV__SUBSCRIBED__INIT;
 
-    subscribed.filter = node->channels.subscribed;
+    subscribed.filter = own_filter(node);
     message.body_case = KV__PEER_MESSAGE__BODY_SUBSCRIBED;
     message.subscribed = &subscribed;
     if (kv_replica_send(node->replica, peer->id, KV_NET_URGENT, &message, NULL, 0) == 0) {
@@ -45,7 +56,7 @@ void kv_channels_send_subscribed(struct kv_node *node)
     for (size_t i = 0; i < node->n_peers; i++) {
         struct kv_node_peer *peer = &node->peers[i];
 
-        if (peer->sent_subscribed != node->channels.subscribed && peer->id != 0 &&
+        if (peer->sent_subscribed != own_filter(node) && peer->id != 0 &&
             peer->machine_version >= KV_SUBSCRIBED_VERSION &&
             kv_replica_is_connected(node->replica, peer->id)) {
             send_to(node, peer);

@@ -4,6 +4,7 @@
 
 #include "common/assert.h"
 #include "common/budget.h"
+#include "common/math/min_max.h"
 #include "common/reached.h"
 #include "server/machine/access/users.h"
 #include "server/machine/store/store.h"
@@ -325,7 +326,7 @@ uint64_t kv_subscriptions_bytes(const struct kv_node *node)
     return node->watches.index.bytes + node->topics.bytes + node->channels.bytes;
 }
 
-static uint64_t subscriptions_max(void)
+uint64_t kv_node_subscriptions_max(void)
 {
     return kv_budget_bound(KV_NODE_SUBSCRIPTIONS_MAX * KV_SUBSCRIPTION_BYTES,
                            KV_BUDGET_SUBSCRIPTIONS_SHARE) /
@@ -341,11 +342,11 @@ static void fail_too_many(struct kv_node *node, struct kv_op *op)
 {
     kv_node_fail_limit(node,
                        op,
-                       &(struct kv_node_limit){"node-subscriptions", subscriptions_max()},
+                       &(struct kv_node_limit){"node-subscriptions", kv_node_subscriptions_max()},
                        "this node has %" PRIu64
                        " watches and subscriptions (limit node-subscriptions): use "
                        "another",
-                       subscriptions_max());
+                       kv_node_subscriptions_max());
 }
 
 static void fail_too_long(struct kv_node *node, struct kv_op *op)
@@ -366,7 +367,7 @@ void kv_subscription_submit(struct kv_node *node, struct kv_op *op)
     struct kv_subscription *sub;
     struct start start;
 
-    if (subs->n >= subscriptions_max()) {
+    if (subs->n >= kv_node_subscriptions_max()) {
         fail_too_many(node, op);
         return;
     }
@@ -649,7 +650,7 @@ uint64_t kv_subscriptions_wake_ms(const struct kv_node *node)
     const struct kv_subscriptions *subs = &node->subscriptions;
     const struct kv_heap_entry *timer = kv_heaps_first(&subs->heaps, KV_HEAP_TIMER);
     const struct kv_heap_entry *leader = kv_heaps_first(&subs->heaps, KV_HEAP_LEADER);
-    uint64_t wake_ms = timer ? timer->key : UINT64_MAX;
+    uint64_t wake_ms = kv_min_u64(timer ? timer->key : UINT64_MAX, kv_counts_wake_ms(node));
 
     if (leader && subs->leaderless_ms != 0 && subs->leaderless_ms + leader->key < wake_ms) {
         wake_ms = subs->leaderless_ms + leader->key;

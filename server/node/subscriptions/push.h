@@ -27,7 +27,7 @@ struct kv_op_tracking {
 };
 
 enum kv_push_kind {
-    KV_PUSH_BEGUN, /* no later message is missed */
+    KV_PUSH_BEGUN, /* no later message is missed, and PUBLISH counts it; messages may precede it */
     KV_PUSH_MESSAGE,
     KV_PUSH_INVALID_KEY, /* name: without the prefix of its database */
     KV_PUSH_INVALID_ALL,

@@ -216,15 +216,20 @@ struct kv_dlist kv_audience_visit(struct kv_node *node, struct kv_audience *audi
     return (struct kv_dlist){0};
 }
 
+void kv_audience_release(struct kv_node *node, struct kv_audience *audience)
+{
+    if (audience->n == 0 && audience->change == 0) {
+        kv_names_remove(&node->channels.names, &audience->name);
+        free(audience);
+    }
+}
+
 void kv_audience_leave(struct kv_node *node, struct kv_seat *seat)
 {
     struct kv_audience *audience = seat->audience;
 
     kv_dlist_remove(&audience->seats, &seat->link);
     seat->audience = NULL;
-    if (--audience->n == 0) {
-        kv_names_remove(&node->channels.names, &audience->name);
-        free(audience->glob);
-        free(audience);
-    }
+    audience->n--;
+    kv_audience_release(node, audience);
 }

@@ -596,6 +596,7 @@ int policy_judge(const struct policy *policy,
     if (request->command_case == KV__REQUEST__COMMAND_LOGIN ||
         request->command_case == KV__REQUEST__COMMAND_CACHE_USE ||
         request->command_case == KV__REQUEST__COMMAND_HISTORY_HOLD ||
+        request->command_case == KV__REQUEST__COMMAND_SUBSCRIBERS_SET ||
         request->command_case == KV__REQUEST__COMMAND_SESSION_PARK) {
         return 0;
     }

@@ -160,8 +160,12 @@ publish_kept(struct kv_machine *machine, const Kv__Publish *command, struct kv_a
 int kv_run_publish(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
 {
     const Kv__Publish *command = request->publish;
-    int status;
+    uint64_t n_receivers = 0;
+    int status = command->counts ? kv_count_receivers(machine, command, answer, &n_receivers) : 0;
 
+    if (status != 0) {
+        return status;
+    }
     kv_cover_assert(&machine->store.cover, kv_slice_of_proto(command->topic), KV_TOUCH_PUBLISH);
     status = kv_machine_keeps_message(machine, command)
                  ? publish_kept(machine, command, answer)
@@ -172,6 +176,7 @@ int kv_run_publish(struct kv_machine *machine, const Kv__Request *request, struc
     machine->store.changed = true;
     kv__publish_result__init(&answer->result.publish);
     answer->result.publish.revision = machine->store.revision + 1;
+    answer->result.publish.receivers = n_receivers;
     KV_ANSWER(answer, PUBLISH, publish, publish);
     return 0;
 }

@@ -143,6 +143,8 @@ def kvd(n: int) -> list[Case]:
         ("txn", {"then": [read_all] * 1000 + [{"ttl": {"key": b"zset"}}], "each_alone": True}),
         ("compact", {"revision": 2}),
         ("history_hold", {"revision": 2}),
+        ("subscribers", {"names": names}),
+        ("subscribers_set", {"node_id": 1, "stamp": 1}),
         ("revision_at", {"unix_ms": 1}),
         ("digest", {"range": {"special": "ALL"}}),
         ("script", script),

@@ -61,6 +61,12 @@ put_value(struct kv_buf *out, const ProtobufCFieldDescriptor *field, const char 
 
         put_number(out, field->id << 3 | WIRE_FIXED);
         put(out, &number, sizeof number);
+    } else if (field->type == PROTOBUF_C_TYPE_FIXED64) {
+        uint8_t number[8];
+
+        kv_put_u64(number, strtoull(p, &end, 10));
+        put_number(out, field->id << 3 | WIRE_FIXED);
+        put(out, number, sizeof number);
     } else {
         const int64_t number = strtoll(p, &end, 10);
         const uint64_t zigzag = (uint64_t)number << 1 ^ (number < 0 ? UINT64_MAX : 0);

@@ -249,6 +249,8 @@ static struct row row_of(unsigned command)
         LEVEL(SESSION_PARK, NOTHING, "");
         LEVEL(CACHE_USE, NOTHING, "");
         LEVEL(HISTORY_HOLD, NOTHING, "");
+        LEVEL(SUBSCRIBERS_SET, NOTHING, "node_id: 1 stamp: 1");
+        LEVEL(SUBSCRIBERS, LOGIN, "");
         LEVEL(REVISION_AT, LOGIN, "");
         LEVEL(RESTORED, NOTHING, "");
     default:
@@ -472,6 +474,10 @@ static bool is_data(const char *path)
         "library_list.pattern",
         ".pairs",
         "restore.tail",
+        "txn.compressed",    /* it is refused */
+        "subscribers.names", /* the answer is filtered: test_redis_one_address.py */
+        "subscribers.prefix",
+        "subscribers_set.rows.name",
         ".from_member",
         ".group",
         ".consumer",

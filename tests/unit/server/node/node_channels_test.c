@@ -64,6 +64,7 @@ static int stop(void **state)
 
         if (!stream->done) {
             kv_node_cancel(cluster_node(cluster, stream->node), &stream->op);
+            (void)cluster_await(cluster, stream, PATIENCE_MS);
         }
         cluster_request_free(stream);
     }
