@@ -107,15 +107,6 @@ static uint64_t clock_now_ns(void *arg)
     return now_ns();
 }
 
-static uint64_t clock_boot_ns(void *arg)
-{
-    struct timespec now;
-
-    (void)arg;
-    KV_ASSERT(clock_gettime(CLOCK_BOOTTIME, &now) == 0);
-    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
-}
-
 static void on_idle(uv_idle_t *idle)
 {
     (void)idle;
@@ -155,7 +146,7 @@ static uint64_t clock_random(void *arg)
 }
 
 static const struct kv_clock_ops clock_ops = {
-    clock_now_ns, clock_set_timer, clock_random, clock_boot_ns, kv_thread_cpu_ns};
+    clock_now_ns, clock_set_timer, clock_random, kv_process_boot_ns, kv_thread_cpu_ns};
 
 /* ---------------------------------------------------------------- what the node tells */
 
@@ -329,15 +320,6 @@ static bool get_http_status(void *arg, bool scrape, struct kv_node_status *ret_s
     return true;
 }
 
-static int64_t on_time_ms(void *arg)
-{
-    struct timespec now;
-
-    (void)arg;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
 static void on_status(void *arg, Kv__StatusResult *status)
 {
     struct app *app = arg;
@@ -357,6 +339,11 @@ static void on_vitals(void *arg, uint64_t from_id, const struct Kv__Vitals *repo
     kv_vitals_receive(&((struct app *)arg)->vitals, from_id, report, now_ms);
 }
 
+static int on_question(void *arg, struct kv_slice question, struct kv_buf *answer)
+{
+    return kv_server_on_question(((struct app *)arg)->server, question, answer);
+}
+
 static const struct kv_node_ops node_ops = {
     .reply = on_reply,
     .reply_packed = on_reply_packed,
@@ -368,10 +355,11 @@ static const struct kv_node_ops node_ops = {
     .fatal = on_fatal,
     .stopped = on_stopped,
     .changed = on_changed,
-    .time_ms = on_time_ms,
+    .time_ms = kv_process_unix_ms,
     .clients = on_status,
     .usage = on_usage,
     .vitals = on_vitals,
+    .question = on_question,
 };
 
 /* ---------------------------------------------------------------- the loop */
@@ -559,6 +547,7 @@ static int open_node(struct app *app, struct kv_error *ret_error)
         .cache_prefix = app->config.speaks_memcached ? app->config.memcached_prefix : NULL,
         .root_verifier = app->users.root_verifier[0] ? app->users.root_verifier : NULL,
         .is_sharded = app->config.sharded,
+        .is_redis_wide = app->config.redis_wide,
         .backup_bytes_per_s = app->config.snapshot_bytes_per_s,
         .script_observer = kv_server_script_observer(app->server),
         .ops = &node_ops,

@@ -43,7 +43,7 @@ int kv_ports_open_client(const struct kv_config *config,
     return kv_server_open(&options, ret_server, ret_error);
 }
 
-/* NAME=PORT for each port. An API that can have a port is listed also while it is off, with 0. */
+/* NAME=PORT for each port. Most APIs that can have a port are listed with 0 while they are off. */
 static void list_ports(const struct kv_ports *ports, char *line, size_t size)
 {
     kv_format(line,
@@ -56,7 +56,8 @@ static void list_ports(const struct kv_ports *ports, char *line, size_t size)
         const char *name = (*each)->name;
         const size_t at = strlen(line);
 
-        if ((*each)->listen) {
+        if ((*each)->listen &&
+            !((*each)->is_unlisted && kv_server_api_port(ports->server, name) == 0)) {
             kv_format(
                 line + at, size - at, " %s=%d", name, kv_server_api_port(ports->server, name));
         }

@@ -1,5 +1,6 @@
 #include "server/process.h"
 
+#include "common/assert.h"
 #include "common/limits.h"
 #include "common/log.h"
 #include "common/math/min_max.h"
@@ -14,6 +15,7 @@
 #include <signal.h>
 #include <sys/resource.h>
 #include <systemd/sd-daemon.h>
+#include <time.h>
 #include <unistd.h>
 
 enum {
@@ -178,4 +180,22 @@ void kv_process_started(void)
     (void)pthread_join(watcher, NULL);
     fill(&set);
     (void)pthread_sigmask(SIG_UNBLOCK, &set, NULL);
+}
+
+uint64_t kv_process_boot_ns(void *arg)
+{
+    struct timespec now;
+
+    (void)arg;
+    KV_ASSERT(clock_gettime(CLOCK_BOOTTIME, &now) == 0);
+    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
+}
+
+int64_t kv_process_unix_ms(void *arg)
+{
+    struct timespec now;
+
+    (void)arg;
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }

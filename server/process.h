@@ -1,4 +1,4 @@
-/* What kvd asks of the system for its process: descriptors, and signals while it starts. */
+/* What kvd asks of the system for its process: descriptors, clocks, and signals while it starts. */
 #ifndef KV_PROCESS_H
 #define KV_PROCESS_H
 
@@ -35,5 +35,9 @@ uint64_t kv_process_data_limit(const struct kv_config *config);
 int kv_process_starts(void) KV_MUST_CHECK;
 /* From here on the loop's own handlers see these signals, one that came just now too. */
 void kv_process_started(void);
+
+/* For kv_clock_ops and kv_node_ops, whose argument they ignore. */
+uint64_t kv_process_boot_ns(void *arg);
+int64_t kv_process_unix_ms(void *arg);
 
 #endif

@@ -75,7 +75,7 @@ bool kv_open_to_admits(enum kv_open_to open_to, const struct sockaddr *address)
 {
     const struct ip ip = ip_of(address);
 
-    return open_to == KV_OPEN_TO_ANY || is_loopback(ip) ||
+    return open_to == KV_OPEN_TO_ANY || is_loopback(ip) || address->sa_family == AF_UNIX ||
            (open_to == KV_OPEN_TO_PRIVATE && is_private(ip));
 }
 
@@ -85,7 +85,9 @@ void kv_socket_address_text(const struct sockaddr *address,
     const struct ip ip = ip_of(address);
     char host[INET6_ADDRSTRLEN];
 
-    if (ip.family == AF_UNSPEC || !inet_ntop(ip.family, ip.bytes, host, sizeof host)) {
+    if (address->sa_family == AF_UNIX) {
+        kv_format(ret_text, KV_SOCKET_ADDRESS_TEXT_BYTES, "unix:0");
+    } else if (ip.family == AF_UNSPEC || !inet_ntop(ip.family, ip.bytes, host, sizeof host)) {
         kv_format(ret_text, KV_SOCKET_ADDRESS_TEXT_BYTES, "?");
     } else if (ip.family == AF_INET6) {
         kv_format(ret_text, KV_SOCKET_ADDRESS_TEXT_BYTES, "[%s]:%u", host, ip.port);

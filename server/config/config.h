@@ -15,6 +15,7 @@
 #include <stdio.h>
 
 #define KV_CONFIG_TEXT_BYTES 1024u
+#define KV_CONFIG_SOCKET_BYTES 108 /* of a path in struct sockaddr_un */
 #define KV_CONFIG_WORD_BYTES 64u
 
 struct kv_config_member {
@@ -40,6 +41,7 @@ struct kv_config {
     bool stay;
     bool rejoin;
     bool sharded;
+    bool redis_wide;
     char peer_address[KV_CONFIG_TEXT_BYTES];
     char data_dir[KV_CONFIG_TEXT_BYTES];
     char listen_client[KV_CONFIG_TEXT_BYTES];
@@ -56,7 +58,9 @@ struct kv_config {
     char advertise_client[KV_CONFIG_TEXT_BYTES];
     char listen_peer[KV_CONFIG_TEXT_BYTES];
     char listen_http[KV_CONFIG_TEXT_BYTES];
-    char listen_redis[KV_CONFIG_TEXT_BYTES];
+    char listen_redis_text[KV_CONFIG_TEXT_BYTES];
+    char redis_socket_access[KV_CONFIG_WORD_BYTES];
+    char listen_sentinel[KV_CONFIG_TEXT_BYTES];
     char ports_file[KV_CONFIG_TEXT_BYTES];
     uint64_t net_threads;
     uint64_t max_connections;
@@ -82,6 +86,9 @@ struct kv_config {
     /* Derived. */
     char client_listeners[KV_CLIENT_ADDRESSES_MAX][KV_ADDRESS_BYTES]; /* of listen_client */
     size_t n_client_listeners;                                        /* at least 1 */
+    char listen_redis[KV_ADDRESS_BYTES];       /* of listen_redis_text; "": none */
+    char redis_socket[KV_CONFIG_SOCKET_BYTES]; /* likewise */
+    unsigned redis_socket_mode;
     bool speaks_dynamodb;
     bool speaks_etcd;
     bool speaks_memcached;

@@ -184,9 +184,49 @@ static int parse_client_listeners(struct kv_config *config, struct kv_error *ret
     return status;
 }
 
+static int parse_redis_listeners(struct kv_config *config, struct kv_error *ret_error)
+{
+    const char *list = config->listen_redis_text;
+    struct kv_slice item;
+
+    config->listen_redis[0] = config->redis_socket[0] = '\0';
+    while (kv_next_item(&list, &item)) {
+        const bool is_path = item.size > 0 && item.data[0] == '/';
+        char *field = is_path ? config->redis_socket : config->listen_redis;
+        const size_t size = is_path ? sizeof config->redis_socket : sizeof config->listen_redis;
+
+        if (field[0] || (!is_path && memchr(item.data, '/', item.size))) {
+            return kv_error_set(ret_error,
+                                KV_INVALID,
+                                "redis-listen: \"%.120s\" must be one address, one absolute path, "
+                                "or both: 127.0.0.1:4703,/run/kvd/redis.sock",
+                                config->listen_redis_text);
+        }
+        if (is_path && item.size >= size) {
+            return kv_error_set(ret_error,
+                                KV_INVALID,
+                                "redis-listen: the path has %zu bytes, and Linux takes %zu for a "
+                                "socket: choose a shorter one",
+                                item.size,
+                                size - 1);
+        }
+        kv_format(field, size, "%.*s", (int)item.size, (const char *)item.data);
+    }
+    return config->listen_redis[0]
+               ? check_address("redis-listen", config->listen_redis, false, ret_error)
+               : 0;
+}
+
 bool kv_option_is_extra_listener(const struct kv_option *option)
 {
-    return option->type == KV_OPTION_LISTEN && strcmp(option->name, "peer-listen") != 0;
+    return option->type == KV_OPTION_LISTEN_OR_PATH ||
+           (option->type == KV_OPTION_LISTEN && strcmp(option->name, "peer-listen") != 0);
+}
+
+const char *kv_option_listener(const struct kv_config *config, const struct kv_option *option)
+{
+    return option->type == KV_OPTION_LISTEN_OR_PATH ? config->listen_redis
+                                                    : (const char *)config + option->offset;
 }
 
 int kv_option_check(struct kv_config *config,
@@ -199,6 +239,9 @@ int kv_option_check(struct kv_config *config,
                         option->type == KV_OPTION_ADDRESS || option->type == KV_OPTION_ADDRESSES ||
                         option->type == KV_OPTION_MEMBERS;
 
+    if (option->type == KV_OPTION_LISTEN_OR_PATH) {
+        return parse_redis_listeners(config, ret_error);
+    }
     if (!kv_option_is_text(option) || (text[0] == '\0' && may_be_empty)) {
         return 0;
     }
@@ -291,7 +334,7 @@ bool kv_config_may_lack_redis(const struct kv_config *config)
 {
     const char *name = "redis-listen";
 
-    return strcmp(config->listen_redis, kv_option_find(name, strlen(name))->default_text) == 0;
+    return strcmp(config->listen_redis_text, kv_option_find(name, strlen(name))->default_text) == 0;
 }
 
 struct listener {
@@ -310,8 +353,8 @@ static size_t list_listeners(const struct kv_config *config, struct listener *re
         ret_listeners[n++] = (struct listener){"client-listen", config->client_listeners[i]};
     }
     for (const struct kv_option *each = kv_options; each < kv_options + kv_n_options; each++) {
-        if (each->type == KV_OPTION_LISTEN) {
-            ret_listeners[n++] = (struct listener){each->name, (const char *)config + each->offset};
+        if (each->type == KV_OPTION_LISTEN || each->type == KV_OPTION_LISTEN_OR_PATH) {
+            ret_listeners[n++] = (struct listener){each->name, kv_option_listener(config, each)};
         }
     }
     return n;
@@ -330,7 +373,7 @@ static int check_listeners(struct kv_config *config, struct kv_error *ret_error)
             }
             /* A port that an older kvd had for something else stays with that. */
             if (listeners[i].address == config->listen_redis && kv_config_may_lack_redis(config)) {
-                config->listen_redis[0] = '\0';
+                config->listen_redis[0] = config->listen_redis_text[0] = '\0';
                 continue;
             }
             if (i < config->n_client_listeners) {
@@ -347,6 +390,20 @@ static int check_listeners(struct kv_config *config, struct kv_error *ret_error)
                                 listeners[i].option,
                                 listeners[i].address);
         }
+    }
+    return 0;
+}
+
+static int check_redis(struct kv_config *config, struct kv_error *ret_error)
+{
+    config->redis_socket_mode = strcmp(config->redis_socket_access, "all") == 0     ? 0666
+                                : strcmp(config->redis_socket_access, "group") == 0 ? 0660
+                                                                                    : 0600;
+    if (config->listen_sentinel[0] && !config->listen_redis[0]) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            "sentinel-listen needs an address in redis-listen: a Sentinel sends "
+                            "its clients there");
     }
     return 0;
 }
@@ -444,6 +501,9 @@ int kv_config_check(struct kv_config *config, struct kv_error *ret_error)
 {
     int status = check_listeners(config, ret_error);
 
+    if (status == 0) {
+        status = check_redis(config, ret_error);
+    }
     if (status == 0) {
         status = check_join(config, ret_error);
     }

@@ -201,7 +201,8 @@ static int read_value(struct reader *reader, const struct kv_option *option, yam
         (value->type == YAML_SEQUENCE_START_EVENT || value->type == YAML_MAPPING_START_EVENT)) {
         return read_list(reader, option, value, text);
     }
-    if ((option->type == KV_OPTION_LISTENS || option->type == KV_OPTION_WORDS) &&
+    if ((option->type == KV_OPTION_LISTENS || option->type == KV_OPTION_LISTEN_OR_PATH ||
+         option->type == KV_OPTION_WORDS) &&
         value->type == YAML_SEQUENCE_START_EVENT) {
         return read_list(reader, option, value, text);
     }

@@ -8,14 +8,15 @@ enum { KV_OPTIONS_MAX = 64 };
 
 enum kv_option_type {
     KV_OPTION_TEXT,
-    KV_OPTION_FILE,      /* a path; may be empty */
-    KV_OPTION_CHOICE,    /* one of a few words (config_security.c) */
-    KV_OPTION_LISTEN,    /* an address to listen on; its default has the usual port */
-    KV_OPTION_LISTENS,   /* several */
-    KV_OPTION_WORDS,     /* a list of words */
-    KV_OPTION_ADDRESS,   /* one to connect to */
-    KV_OPTION_ADDRESSES, /* several */
-    KV_OPTION_MEMBERS,   /* ID=ADDRESS,... */
+    KV_OPTION_FILE,           /* a path; may be empty */
+    KV_OPTION_CHOICE,         /* one of a few words (config_security.c) */
+    KV_OPTION_LISTEN,         /* an address to listen on; its default has the usual port */
+    KV_OPTION_LISTENS,        /* several */
+    KV_OPTION_LISTEN_OR_PATH, /* one, the path of a Unix socket, or both: redis-listen */
+    KV_OPTION_WORDS,          /* a list of words */
+    KV_OPTION_ADDRESS,        /* one to connect to */
+    KV_OPTION_ADDRESSES,      /* several */
+    KV_OPTION_MEMBERS,        /* ID=ADDRESS,... */
     KV_OPTION_NUMBER,
     KV_OPTION_TIME,
     KV_OPTION_SIZE,
@@ -63,6 +64,8 @@ int kv_option_check_protocols(struct kv_config *config,
                               const struct kv_option *option,
                               struct kv_error *ret_error) KV_MUST_CHECK;
 /* config_security.c: the same for TLS and open-to. */
+/* Returns the address of an option that has one to listen on; "": none. */
+const char *kv_option_listener(const struct kv_config *config, const struct kv_option *option);
 int kv_option_check_choice(const struct kv_option *option,
                            const char *text,
                            struct kv_error *ret_error) KV_MUST_CHECK;

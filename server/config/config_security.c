@@ -19,6 +19,7 @@ static const struct choice {
     {"tls-client-cert", {"ask", "require"}, "ask or require"},
     {"tls-min-version", {"1.2", "1.3"}, "1.2 or 1.3"},
     {"etcd-metrics", {"off", "on", "plain"}, "off, on or plain"},
+    {"redis-socket-access", {"owner", "group", "all"}, "owner, group or all"},
     {"open-to", {"any", "private", "loopback", "auto"}, "loopback, private, any or auto"},
 };
 
@@ -178,7 +179,7 @@ bool kv_config_listens_beyond_loopback(const struct kv_config *config)
     }
     for (const struct kv_option *each = kv_options; each < kv_options + kv_n_options; each++) {
         if (kv_option_is_extra_listener(each) &&
-            is_beyond_loopback((const char *)config + each->offset)) {
+            is_beyond_loopback(kv_option_listener(config, each))) {
             return true;
         }
     }

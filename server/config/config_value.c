@@ -209,7 +209,11 @@ static void join_listens(struct joined *joined, const struct kv_option *option, 
 
     for (size_t i = 0; kv_next_item(&text, &item); i++) {
         join(joined, ",", i > 0);
-        join_listen(joined, option, item);
+        if (item.size > 0 && item.data[0] == '/') {
+            join(joined, (const char *)item.data, item.size);
+        } else {
+            join_listen(joined, option, item);
+        }
     }
 }
 
@@ -262,7 +266,7 @@ static int set_addresses(char *field,
         join_members(&joined, text);
     } else if (option->type == KV_OPTION_LISTEN) {
         join_listen(&joined, option, kv_trim(kv_slice_str(text)));
-    } else if (option->type == KV_OPTION_LISTENS) {
+    } else if (option->type == KV_OPTION_LISTENS || option->type == KV_OPTION_LISTEN_OR_PATH) {
         join_listens(&joined, option, text);
     } else {
         join_address(&joined, kv_slice_str(text), 0);
@@ -288,6 +292,7 @@ static int set(struct kv_config *config,
         return set_text(field, option, text, place, ret_error);
     case KV_OPTION_LISTEN:
     case KV_OPTION_LISTENS:
+    case KV_OPTION_LISTEN_OR_PATH:
     case KV_OPTION_ADDRESS:
     case KV_OPTION_ADDRESSES:
     case KV_OPTION_MEMBERS:

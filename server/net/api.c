@@ -61,6 +61,16 @@ void kv_apis_core_turn(struct kv_server *server)
     }
 }
 
+int kv_server_on_question(struct kv_server *server, struct kv_slice question, struct kv_buf *answer)
+{
+    for (const struct kv_api_slot *slot = server->apis; slot->api; slot++) {
+        if (slot->api->question) {
+            return slot->api->question(server, question, answer);
+        }
+    }
+    return 0;
+}
+
 void kv_apis_deinit(struct kv_server *server)
 {
     for (unsigned n = 0; server->apis[n].api; n++) {

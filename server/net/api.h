@@ -20,6 +20,7 @@ struct kv_api {
     /* Tells whether the options turn it on. NULL: it is always on. */
     bool (*is_on)(const struct kv_config *config);
     const char *off_message; /* for a client whose first bytes are for it, while it is off */
+    bool is_unlisted;        /* ports-file names its port only while it is on */
     bool is_home_only; /* its clients cannot route: with shards they get home keys on shard 1 */
 
     /* --- how clients reach it --- */
@@ -28,8 +29,12 @@ struct kv_api {
     const struct kv_protocol *protocol;
     enum kv_detected first_bytes;
     /* Returns the address of its own port; called only while the API is on. *ret_is_optional is
-     * false at first. True: the node starts without the port if another process has it. */
+     * false at first. True: the node starts without the port if another process has it. "": none.
+     */
     const char *(*listen)(const struct kv_config *config, bool *ret_is_optional);
+    /* Returns the path of its Unix socket, and gives the file's mode. "": none. Only one API has
+     * it. */
+    const char *(*socket)(const struct kv_config *config, unsigned *ret_mode);
     /* Or it gets the requests of HTTP that it claims, on the main port. A route of HTTP/2 gets
      * whole streams, and is asked first. */
     const struct kv_http_route *route;
@@ -44,6 +49,8 @@ struct kv_api {
     void (*close)(struct kv_server *server);
     /* On the core, at the end of each turn of the node, before its answers leave. */
     void (*core_turn)(struct kv_server *server);
+    /* On the core: as kv_node_ops.question. Only one API has it. */
+    int (*question)(struct kv_server *server, struct kv_slice question, struct kv_buf *answer);
     /* On each thread, at the end of each of its turns. */
     void (*turn)(struct kv_net_thread *thread);
 

@@ -42,6 +42,7 @@ static void on_closed(uv_handle_t *handle)
         thread->n_lingering--;
     }
     kv_buf_deinit(&conn->in);
+    kv_ahead_drop(conn);
     kv_net_larges_done(conn, kv_output_deinit(&conn->out));
     kv_buf_deinit(&conn->waiting);
     kv_tls_free(conn->tls.session);
@@ -316,6 +317,7 @@ static void linger(struct kv_conn *conn)
     conn->ended_ms = uv_now(conn->thread->loop);
     conn->thread->n_lingering++;
     kv_net_thread_tick_fast(conn->thread);
+    kv_ahead_stop(conn);
     if (!conn->reading) {
         conn->reading = uv_read_start((uv_stream_t *)&conn->tcp, on_alloc, on_read) == 0;
     }
@@ -594,13 +596,49 @@ void kv_conn_yield(struct kv_conn *conn)
     }
 }
 
+/* The error follows the answers of the commands that were taken. */
+static void refuse_pipeline(struct kv_conn *conn)
+{
+    struct kv_error error;
+
+    if (conn->n_requests == conn->n_subscriptions) {
+        error.status = kv_error_set(&error,
+                                    KV_BUSY,
+                                    "the server has no memory for the rest of this pipeline, which "
+                                    "was not done: read the answers while you send, or send fewer "
+                                    "commands at once");
+        kv_conn_refuse(conn, &error);
+    }
+}
+
+/* Gives the connection its next input as the socket would, once in a turn. */
+static void take_ahead(struct kv_conn *conn)
+{
+    uv_buf_t room;
+
+    if (kv_share_left(conn) > 0) {
+        on_alloc((uv_handle_t *)&conn->tcp, 0, &room);
+        on_read(
+            (uv_stream_t *)&conn->tcp, room.len > 0 ? kv_ahead_take(conn, room) : UV_ENOMEM, &room);
+    }
+    kv_conn_yield(conn);
+}
+
 void kv_conn_resume(struct kv_conn *conn)
 {
     if (conn->reading || !may_read(conn)) {
         return;
     }
     take_messages(conn);
-    if (may_read(conn) && !conn->share.is_queued && !kv_relief_holds_bytes(conn)) {
+    if (!may_read(conn) || conn->share.is_queued || kv_relief_holds_bytes(conn)) {
+        return;
+    }
+    if (conn->ahead.is_refused) {
+        refuse_pipeline(conn);
+    } else if (kv_ahead_has_input(&conn->ahead)) {
+        take_ahead(conn);
+    } else {
+        kv_ahead_stop(conn);
         conn->read_ms = uv_now(conn->thread->loop);
         conn->reading = uv_read_start((uv_stream_t *)&conn->tcp, on_alloc, on_read) == 0;
     }
@@ -658,7 +696,11 @@ void kv_conn_check_time(struct kv_conn *conn, uint64_t now_ms)
         kv_conn_close(conn);
         return;
     }
-    if (is_stuck(conn) && now_ms - conn->took_ms >= limit_ms) {
+    if (conn->protocol->buffers_input) {
+        kv_ahead_tick(conn, now_ms);
+    }
+    if (is_stuck(conn) && now_ms - conn->took_ms >= limit_ms &&
+        now_ms - conn->ahead.read_ms >= limit_ms) {
         kv_conn_close_slow(conn);
         return;
     }

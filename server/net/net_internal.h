@@ -15,6 +15,7 @@
 #include "server/net/detect.h"
 #include "server/net/output.h"
 #include "server/net/overload.h"
+#include "server/net/pipeline/read_ahead.h"
 #include "server/net/pipeline/render.h"
 #include "server/net/protocol.h"
 #include "server/net/relief.h"
@@ -152,6 +153,7 @@ struct kv_conn {
     struct kv_conn_usage usage;
     struct kv_conn_backlog backlog;
     struct kv_conn_share share;
+    struct kv_conn_ahead ahead;
     struct kv_calls *calls; /* of a client of HTTP; NULL for others */
     bool is_busy;           /* the protocol takes nothing more until it has answered */
     bool greeted;   /* the client has said what the protocol wants first: it may be silent */
@@ -208,8 +210,12 @@ struct kv_net_port {
     struct kv_acceptor acceptor;
 };
 
-/* The addresses of options.listen, then a place for the own port of each API. */
-enum { KV_NET_PORT_APIS = KV_CLIENT_ADDRESSES_MAX, KV_NET_PORTS = KV_NET_PORT_APIS + KV_APIS_MAX };
+/* The addresses of options.listen, a place for the own port of each API, and the Unix socket. */
+enum {
+    KV_NET_PORT_APIS = KV_CLIENT_ADDRESSES_MAX,
+    KV_NET_PORT_UNIX = KV_NET_PORT_APIS + KV_APIS_MAX,
+    KV_NET_PORTS
+};
 
 struct kv_net_thread {
     struct kv_server *server;
@@ -284,10 +290,11 @@ struct kv_server {
     struct kv_logins *logins; /* its own, or those of options.logins_of */
     struct kv_net_thread *threads;
     unsigned n_threads;
-    bool is_single;                                /* one of them, on the core's loop */
-    struct kv_wakeup wake;                         /* threads -> core */
-    int ports[KV_NET_PORTS];                       /* 0: none */
-    uv_mutex_t lock;                               /* of status, shards and goodbye_address */
+    bool is_single;          /* one of them, on the core's loop */
+    struct kv_wakeup wake;   /* threads -> core */
+    int ports[KV_NET_PORTS]; /* 0: none */
+    const char *socket_path; /* of the Unix socket, which is removed at the end; NULL: none */
+    uv_mutex_t lock;         /* of status, shards and goodbye_address */
     _Atomic(const struct kv_shard_table *) shards; /* one reference; only the core writes it */
     struct kv_node_status status;
     uint64_t peak_bytes;             /* the most that a status has had as used */
@@ -317,6 +324,15 @@ struct kv_server {
     uint64_t latency_bounds_us[KV_STATS_BUCKETS];
     struct kv_usage_report usage_report; /* likewise */
 };
+
+static inline bool kv_conn_is_unix(const struct kv_conn *conn)
+{
+    return conn->port == &conn->thread->ports[KV_NET_PORT_UNIX];
+}
+
+/* --- listen.c, on the core --- */
+/* Gives each thread its listening sockets. Errors of kv_server_open(). */
+int kv_server_bind(struct kv_server *server, struct kv_error *ret_error) KV_MUST_CHECK;
 
 /* --- accept.c, on the thread --- */
 /* False: none waits, or none can be accepted now. */

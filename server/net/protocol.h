@@ -50,6 +50,10 @@ struct kv_protocol {
     bool skips_barrier;
     /* Its greeting may have the admin key. That gets past TLS and max-connections. */
     bool takes_admin_key;
+    /* Its clients may send any number of requests before they read (pipeline/read_ahead.h). */
+    bool buffers_input;
+    /* A connection may have most of the node's subscriptions: its clients open no second one. */
+    bool has_many_subscriptions;
 
     /* --- on the connection's thread --- */
     /* A client has come, or its first bytes have chosen this protocol: fills its struct, which is

@@ -15,6 +15,7 @@ static void account(struct kv_conn *conn, size_t keep_bytes)
     size_t bytes = conn->protocol_bytes + conn->out.n_large * sizeof(struct kv_net_large);
     size_t held;
 
+    bytes += conn->ahead.bytes;
     bytes += conn->tls.session || conn->tls.handshake ? KV_NET_TLS_STATE_BYTES : 0;
     bytes += kv_buf_trim(&conn->in, keep_bytes) + kv_buf_trim(&conn->out.small, keep_bytes) +
              kv_buf_trim(&conn->waiting, keep_bytes);

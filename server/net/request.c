@@ -1,9 +1,11 @@
 /* Hands the requests of any protocol to the core. Runs on a network thread. */
+#include "common/math/min_max.h"
 #include "proto/pack.h"
 #include "proto/wire.h"
 #include "server/net/admit.h"
 #include "server/net/net_internal.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 static uint64_t deadline_ns(uint64_t now_ns, const Kv__Request *request, enum kv_command_class cls)
@@ -54,6 +56,14 @@ static void fill_request(struct kv_net_request *request,
     request->op.deadline_ns = deadline_ns(conn->thread->now_ns, decoded->request, decoded->cls);
 }
 
+/* An eighth of the node's subscriptions stays for the other connections. */
+static uint64_t subscriptions_max(const struct kv_conn *conn)
+{
+    return kv_max_u64(KV_CONNECTION_SUBSCRIPTIONS_MAX,
+                      conn->protocol->has_many_subscriptions ? kv_node_subscriptions_max() / 8 * 7
+                                                             : 0);
+}
+
 /* It has what stays of it in a small batch of its own; the core takes the rest from this one. */
 int kv_net_subscription_submit(struct kv_conn *conn,
                                struct kv_net_batch *batch,
@@ -67,14 +77,14 @@ int kv_net_subscription_submit(struct kv_conn *conn,
     struct kv_net_item *item;
     int status;
 
-    if (conn->n_subscriptions >= KV_CONNECTION_SUBSCRIPTIONS_MAX) {
+    if (conn->n_subscriptions >= subscriptions_max(conn)) {
         decoded->limit = "connection-subscriptions";
-        decoded->limit_value = KV_CONNECTION_SUBSCRIPTIONS_MAX;
+        decoded->limit_value = subscriptions_max(conn);
         return kv_error_set(&decoded->error,
                             KV_BUSY,
-                            "the connection has %u watches and subscriptions "
+                            "the connection has %" PRIu64 " watches and subscriptions "
                             "(limit connection-subscriptions): use another for more",
-                            KV_CONNECTION_SUBSCRIPTIONS_MAX);
+                            subscriptions_max(conn));
     }
     status = kv_net_admit(conn, batch, decoded);
     if (status != 0) {

@@ -8,12 +8,12 @@
 #include "common/text/spelling.h"
 #include "proto/pack.h"
 #include "proto/wire.h"
-#include "server/net/listen.h"
 #include "server/net/net_internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 enum { LARGE_BATCH_BYTES = 4 * KV_NET_BATCH_BYTES, TURN_ITEMS = 16384 };
 
@@ -535,66 +535,6 @@ static struct kv_server *new_server(const struct kv_server_options *options)
     return server;
 }
 
-/* A socket of the port for each thread. */
-static int
-bind_port(struct kv_server *server, unsigned port, const char *listen, struct kv_error *ret_error)
-{
-    const struct kv_api *api =
-        server->apis[port < KV_NET_PORT_APIS ? 0 : port - KV_NET_PORT_APIS].api;
-    int fds[KV_NET_THREADS_MAX];
-    int status = kv_listen_bind(listen,
-                                api->protocol->users,
-                                api->protocol->listen_option,
-                                server->n_threads,
-                                fds,
-                                &server->ports[port],
-                                ret_error);
-
-    for (unsigned i = 0; i < server->n_threads && status == 0; i++) {
-        server->threads[i].ports[port].api = api;
-        server->threads[i].ports[port].listen_fd = fds[i];
-        kv_sockets_listen(server, fds[i]);
-    }
-    return status;
-}
-
-static int bind_main_ports(struct kv_server *server, struct kv_error *ret_error)
-{
-    const char *list = server->options.listen;
-    struct kv_slice item;
-    int status = 0;
-
-    for (unsigned port = 0; status == 0 && kv_next_item(&list, &item); port++) {
-        char address[KV_ADDRESS_BYTES];
-
-        KV_ASSERT(port < KV_NET_PORT_APIS);
-        snprintf(address, sizeof address, "%.*s", (int)item.size, (const char *)item.data);
-        status = bind_port(server, port, address, ret_error);
-    }
-    return status;
-}
-
-static int bind_api_ports(struct kv_server *server, struct kv_error *ret_error)
-{
-    int status = 0;
-
-    for (unsigned i = 0; server->apis[i].api && status == 0; i++) {
-        const struct kv_api *api = server->apis[i].api;
-        bool is_optional = false;
-        const char *address =
-            api->listen ? api->listen(server->options.config, &is_optional) : NULL;
-        char event[64];
-
-        status = address ? bind_port(server, KV_NET_PORT_APIS + i, address, ret_error) : 0;
-        if (status == KV_IN_USE && is_optional) {
-            snprintf(event, sizeof event, "%s_port_taken", api->name);
-            KV_LOG(INFO, "net", event, "address=%s", address);
-            status = 0;
-        }
-    }
-    return status;
-}
-
 int kv_server_open(const struct kv_server_options *options,
                    struct kv_server **ret_server,
                    struct kv_error *ret_error)
@@ -616,8 +556,7 @@ int kv_server_open(const struct kv_server_options *options,
         kv_server_free(server);
         return kv_error_set(ret_error, KV_NO_MEMORY, "no memory or no random bytes for logins");
     }
-    status = bind_main_ports(server, ret_error);
-    status = status ? status : bind_api_ports(server, ret_error);
+    status = kv_server_bind(server, ret_error);
     if (status == 0 && kv_wakeup_init(&server->wake, options->loop, on_wake, server) != 0) {
         status = kv_error_set(ret_error, KV_IO, "cannot make a wake-up for the client side");
     }
@@ -711,6 +650,9 @@ void kv_server_free(struct kv_server *server)
     kv_render_drop(server);
     for (unsigned i = 0; i < server->n_threads; i++) {
         kv_net_thread_free(&server->threads[i]);
+    }
+    if (server->socket_path) {
+        (void)unlink(server->socket_path);
     }
     kv_apis_deinit(server);
     if (!server->options.logins_of) {

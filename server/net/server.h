@@ -73,6 +73,10 @@ size_t kv_server_on_stream_item(void *server, struct kv_op *op, const Kv__Stream
 size_t kv_server_on_stream_shared(void *server, struct kv_op *op, struct kv_shared *item);
 bool kv_server_stream_has_room(void *server, struct kv_op *op);
 enum kv_reply_room kv_server_reply_room(void *server, struct kv_op *op);
+/* Likewise, a peer's question. */
+int kv_server_on_question(struct kv_server *server,
+                          struct kv_slice question,
+                          struct kv_buf *answer) KV_MUST_CHECK;
 
 /* Core, before each turn of the node: with clients on its own loop, what they have asked. */
 void kv_server_gather(struct kv_server *server);

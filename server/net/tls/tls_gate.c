@@ -147,12 +147,18 @@ void kv_gate_check_time(struct kv_conn *conn, uint64_t now_ms)
     }
 }
 
+/* The mode of its file protects the Unix socket, and clients have no TLS for it. */
+static bool lacks_tls(const struct kv_conn *conn)
+{
+    return !conn->is_tls && security_of(conn->thread)->tls == KV_TLS_REQUIRE &&
+           !kv_conn_is_unix(conn);
+}
+
 bool kv_gate_keeps_silent(struct kv_conn *conn, uint64_t now_ms)
 {
     if (now_ms - conn->opened_ms < conn->thread->server->options.hello_timeout_ms ||
         conn->tls.stage == KV_CONN_HANDSHAKE || conn->tls.is_one_too_many ||
-        kv_login_of(conn)->is_stranger ||
-        (!conn->is_tls && security_of(conn->thread)->tls == KV_TLS_REQUIRE)) {
+        kv_login_of(conn)->is_stranger || lacks_tls(conn)) {
         return false;
     }
     give_up_place(conn);
@@ -172,12 +178,10 @@ int kv_gate_refuse_outside(const struct kv_conn *conn, struct kv_error *ret_erro
 
 int kv_gate_check(const struct kv_conn *conn, struct kv_error *ret_error)
 {
-    const struct kv_net_security *security = security_of(conn->thread);
-
     if (conn->is_outside && !(conn->is_tls && conn->protocol->checks_login)) {
         return kv_gate_refuse_outside(conn, ret_error);
     }
-    if (!conn->is_tls && security->tls == KV_TLS_REQUIRE) {
+    if (lacks_tls(conn)) {
         return kv_error_set(
             ret_error, KV_PERMISSION, "this port wants TLS (kvctl --tls --ca FILE)");
     }
@@ -258,7 +262,7 @@ void kv_gate_enter(struct kv_conn *conn, bool is_one_too_many)
     conn->tls.is_one_too_many = is_one_too_many;
     if (security->tls == KV_TLS_OFF && is_one_too_many) {
         choose(conn);
-    } else if (conn->is_outside || is_one_too_many || security->tls == KV_TLS_REQUIRE ||
+    } else if (conn->is_outside || is_one_too_many || lacks_tls(conn) ||
                (security->tls == KV_TLS_ALLOW && !conn->greeted)) {
         /* The others may be plain connections of a pool, which are silent for long. */
         become_newcomer(conn);

@@ -19,6 +19,11 @@ bool kv_node_limit_tracking(struct kv_node *node, uint64_t n_max)
     return true;
 }
 
+uint64_t kv_node_subscriptions_max(void)
+{
+    return KV_NODE_SUBSCRIPTIONS_MAX;
+}
+
 bool kv_node_is_overfull(const struct kv_node *node)
 {
     (void)node;
