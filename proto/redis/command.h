@@ -79,6 +79,8 @@ static inline uint32_t kv_redis_key_word(const struct kv_redis_key_words *keys, 
 uint32_t kv_redis_key_flags(const struct kv_redis_call *call,
                             const struct kv_redis_command *command,
                             bool is_first);
+/* The same for any words, as in a key specification. */
+uint32_t kv_redis_spec_flags(const struct kv_redis_command *command, bool is_first);
 
 /* --- monitor.c --- */
 void kv_redis_monitor_leave(struct kv_redis_client *client);

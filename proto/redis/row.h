@@ -18,7 +18,7 @@
 /* What a command does to a key, in the order of COMMAND GETKEYSANDFLAGS. */
 #define KV_REDIS_KEY_FLAG_MAP(X)                                                                   \
     X(RO, "RO") X(RW, "RW") X(OW, "OW") X(RM, "RM") X(ACCESS, "access") X(UPDATE, "update")        \
-    X(INSERT, "insert") X(DELETE, "delete") X(NOT_KEY, "not_key")
+    X(INSERT, "insert") X(DELETE, "delete") X(NOT_KEY, "not_key") X(VARIABLE, "variable_flags")
 
 /* The categories of ACL rules, in the order of ACL CAT. */
 #define KV_REDIS_CATEGORY_MAP(X)                                                                   \

@@ -239,6 +239,117 @@ void kv_redis_translate_command_getkeys(struct kv_redis_call *call)
     write_keys(call, command, &keys);
 }
 
+/* ---------------------------------------------------------------- key specifications */
+
+/* Where the search for some keys begins, and how they lie from there on. */
+struct spec {
+    const char *keyword; /* that precedes them; NULL: they begin at `index` */
+    int index;           /* with a keyword: where the search for it begins; 0: it is not known */
+    bool is_counted;     /* their number comes first */
+    int last, step;      /* `last` counts from the first of them, or below 0 from the end */
+    int limit;           /* they are only this part of the remaining words; 0: all */
+    bool are_others;     /* they have the flags of the other keys, not those of the first one */
+};
+
+enum { SPECS_MAX = 3 };
+
+/* Those of SORT follow from its patterns and options, which no specification can describe. */
+static size_t find_store_specs(const struct kv_redis_command *command, struct spec *ret_specs)
+{
+    if (command->translate == kv_redis_translate_sort) {
+        ret_specs[1] = (struct spec){0};
+        ret_specs[2] = (struct spec){.are_others = true};
+        return 3;
+    }
+    ret_specs[1] = (struct spec){"STORE", -command->arity, .step = 1, .are_others = true};
+    ret_specs[2] = (struct spec){"STOREDIST", -command->arity, .step = 1, .are_others = true};
+    return 3;
+}
+
+/* Returns their number. */
+static size_t find_specs(const struct kv_redis_command *command, struct spec ret_specs[SPECS_MAX])
+{
+    const struct positions at = positions_of(command);
+    const struct spec counted = {.index = count_position(command),
+                                 .is_counted = true,
+                                 .step = command->keys == KV_REDIS_KEYS_COUNTED_PAIRS ? 2 : 1,
+                                 .are_others = at.first > 0};
+    size_t n = 0;
+
+    if (command->keys == KV_REDIS_KEYS_STREAMS) {
+        ret_specs[0] = (struct spec){"STREAMS", -command->arity - 3, .last = -1, 1, 2};
+        return 1;
+    }
+    if (at.last != at.first && command->other_keys != 0) {
+        ret_specs[n++] = (struct spec){.index = at.first, .step = 1};
+        ret_specs[n++] = (struct spec){
+            .index = at.first + 1, .last = at.last < 0 ? at.last : 0, 1, .are_others = true};
+    } else if (at.first > 0) {
+        ret_specs[n++] = (struct spec){
+            .index = at.first, .last = at.last < 0 ? at.last : at.last - at.first, at.step};
+    }
+    if (counted.index > 0) {
+        ret_specs[n++] = counted;
+    }
+    return command->keys == KV_REDIS_KEYS_ONE_AND_STORE ? find_store_specs(command, ret_specs) : n;
+}
+
+/* Begins a part of a specification, with n pairs in its "spec". */
+static void write_part(struct kv_redis_out *out, const char *name, const char *type, size_t n)
+{
+    kv_redis_write_string(out, name);
+    kv_redis_write_map(out, 2);
+    kv_redis_write_string(out, "type");
+    kv_redis_write_string(out, type);
+    kv_redis_write_string(out, "spec");
+    kv_redis_write_map(out, n);
+}
+
+static void write_number(struct kv_redis_out *out, const char *name, int number)
+{
+    kv_redis_write_string(out, name);
+    kv_redis_write_integer(out, number);
+}
+
+static void write_search(const struct spec *spec, struct kv_redis_out *out)
+{
+    if (spec->index == 0) {
+        write_part(out, "begin_search", "unknown", 0);
+        write_part(out, "find_keys", "unknown", 0);
+        return;
+    }
+    write_part(out, "begin_search", spec->keyword ? "keyword" : "index", spec->keyword ? 2 : 1);
+    if (spec->keyword) {
+        kv_redis_write_string(out, "keyword");
+        kv_redis_write_string(out, spec->keyword);
+    }
+    write_number(out, spec->keyword ? "startfrom" : "index", spec->index);
+    write_part(out, "find_keys", spec->is_counted ? "keynum" : "range", 3);
+    if (spec->is_counted) {
+        write_number(out, "keynumidx", 0);
+        write_number(out, "firstkey", 1);
+        write_number(out, "keystep", spec->step);
+    } else {
+        write_number(out, "lastkey", spec->last);
+        write_number(out, "keystep", spec->step);
+        write_number(out, "limit", spec->limit);
+    }
+}
+
+static void write_specs(const struct kv_redis_command *command, struct kv_redis_out *out)
+{
+    struct spec specs[SPECS_MAX];
+    const size_t n = find_specs(command, specs);
+
+    kv_redis_write_set(out, n);
+    for (size_t i = 0; i < n; i++) {
+        kv_redis_write_map(out, 3);
+        kv_redis_write_string(out, "flags");
+        write_bits(kv_redis_spec_flags(command, !specs[i].are_others), key_flag_names, out);
+        write_search(&specs[i], out);
+    }
+}
+
 /* ---------------------------------------------------------------- command, command info */
 
 static size_t count_parts(const struct kv_redis_command *command)
@@ -265,7 +376,7 @@ static void write_row(const struct kv_redis_command *command, struct kv_redis_ou
     kv_redis_write_integer(out, keys.step);
     write_bits(kv_redis_categories_of(command), category_names, out);
     kv_redis_write_set(out, 0); /* tips for clients of a cluster */
-    kv_redis_write_set(out, 0); /* specifications of keys, which the positions say */
+    write_specs(command, out);
 }
 
 static void write_command(const struct kv_redis_command *command, struct kv_redis_out *out)

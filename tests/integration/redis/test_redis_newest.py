@@ -164,3 +164,22 @@ def test_bitop_one_of_long_strings(kvd, r):
         ask(client, [["SET", i, value] for i, value in enumerate(values)])
         assert client.call("BITOP", "ONE", "once", *range(len(values))) == b":20000\r\n"
         assert decode(client.call("GET", "once")) == once.to_bytes(20000, "little")
+
+
+def key_specifications(address):
+    def of(rows):
+        for row in rows:
+            yield row[0], [spec[2:] if spec[0] == b"notes" else spec for spec in row[8]]
+            yield from of(row[9])
+
+    with Resp(address) as client:
+        return dict(of(decode(client.call("COMMAND"))))
+
+
+def test_key_specifications(kvd, tmp_path):
+    with redis_server(tmp_path, newest.program("redis-server")) as redis:
+        ours, theirs = key_specifications(kvd), key_specifications(redis)
+    # kvd lacks MIGRATE. For SORT_RO Redis adds a specification that says nothing.
+    names = ours.keys() & theirs.keys() - {b"migrate", b"sort_ro"}
+    assert len(names) > 300
+    assert {name: ours[name] for name in names} == {name: theirs[name] for name in names}
