@@ -4,6 +4,7 @@
 #define APIS(X)  \
     X(native)    \
     X(redis)     \
+    X(sentinel)  \
     X(memcached) \
     X(dynamodb)  \
     X(etcd)

@@ -112,6 +112,13 @@ bool kv_redis_is_privileged(const struct kv_redis_call *call)
                              call->command->needs == KV_REDIS_NEEDS_ROOT);
 }
 
+/* StackExchange.Redis takes a server that refuses this for a Redis Cluster. */
+static bool asks_for_databases(const struct kv_redis_call *call)
+{
+    return call->command->translate == kv_redis_translate_config_get && call->n_words == 3 &&
+           kv_redis_is(call, 2, "databases");
+}
+
 bool kv_redis_admit(struct kv_redis_call *call)
 {
     struct kv_redis_client *client = call->client;
@@ -121,7 +128,8 @@ bool kv_redis_admit(struct kv_redis_call *call)
         kv_redis_write_error(call->out, KV_REDIS_LOADING);
         return false;
     }
-    if (!kv_redis_rows_have(&client->denied, call->command)) {
+    if (!kv_redis_rows_have(&client->denied, call->command) ||
+        (!client->is_stranger && asks_for_databases(call))) {
         return true;
     }
     if (!client->is_stranger) {

@@ -170,52 +170,6 @@ bool kv_redis_reaches_databases(struct kv_slice prefix)
     return memcmp(prefix.data, KV_DATABASE_PREFIX, size) == 0;
 }
 
-/* ---------------------------------------------------------------- cursors */
-
-bool kv_redis_find_cursor(struct kv_redis_call *call, uint32_t word, ProtobufCBinaryData *ret_place)
-{
-    struct kv_buf place;
-    int64_t number;
-    bool is_found;
-
-    if (!kv_int64_parse(call->words[word], &number) || number < 0) {
-        kv_redis_write_error(call->out, "ERR invalid cursor");
-        return false;
-    }
-    *ret_place = (ProtobufCBinaryData){0, NULL};
-    if (number == 0) {
-        return true;
-    }
-    kv_buf_init(&place, KV_REDIS_PLACE_BYTES_MAX);
-    is_found = kv_redis_find_place(call->host, call->user_id, (uint64_t)number, &place);
-    if (is_found && place.size > 0) {
-        ret_place->data = kv_arena_copy(call->arena, place.data, place.size);
-        ret_place->len = ret_place->data ? place.size : 0;
-        if (!ret_place->data && call->host->is_of_machine) {
-            kv_out_of_memory("a call of a script");
-        }
-    }
-    kv_buf_deinit(&place);
-    return true;
-}
-
-bool kv_redis_write_cursor(const struct kv_redis_call *call,
-                           ProtobufCBinaryData place,
-                           struct kv_redis_out *out)
-{
-    const uint64_t number =
-        place.len > 0 ? kv_redis_keep_place(call->host, call->user_id, kv_slice_of_proto(place))
-                      : 0;
-
-    if (place.len > 0 && number == 0) {
-        kv_redis_write_error(out, "ERR the server has no memory for a cursor");
-        return false;
-    }
-    kv_redis_write_array(out, 2);
-    kv_redis_write_digits(out, (int64_t)number);
-    return true;
-}
-
 ProtobufCBinaryData *
 kv_redis_keys(struct kv_redis_call *call, uint32_t first, uint32_t step, size_t *ret_n)
 {
@@ -391,6 +345,16 @@ static bool is_secret(const struct kv_redis_call *call)
     return false;
 }
 
+/* After READONLY a node that has just started would answer nil for keys that exist. */
+static bool may_read_alone(struct kv_redis_call *call)
+{
+    if (!call->client->is_loading || !kv_redis_has_flag(call->command, KV_REDIS_FLAG_READONLY)) {
+        return true;
+    }
+    kv_redis_write_error(call->out, "LOADING this node has not caught up since its start");
+    return false;
+}
+
 /* Finds the command, and checks that the client may send it now. False: it is answered. */
 static bool may_run(struct kv_redis_call *call)
 {
@@ -398,7 +362,9 @@ static bool may_run(struct kv_redis_call *call)
 
     call->is_secret =
         call->command && call->command->needs != KV_REDIS_NEEDS_GRANTS && is_secret(call);
-    return is_found && kv_redis_admit(call) && kv_redis_may_now(call);
+    return is_found && kv_redis_admit(call) && kv_redis_may_now(call) &&
+           (!call->client->is_of_sentinel || kv_redis_sentinel_takes(call)) &&
+           (!call->client->is_readonly || may_read_alone(call));
 }
 
 static void translate(struct kv_redis_call *call)

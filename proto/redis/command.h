@@ -41,6 +41,9 @@ static inline bool kv_redis_is_sharded(const struct kv_redis_call *call)
 
 static inline const char *kv_redis_mode_name(const struct kv_redis_call *call)
 {
+    if (call->client->is_of_sentinel) {
+        return "sentinel";
+    }
     return kv_redis_is_sharded(call) ? "cluster" : "standalone";
 }
 
@@ -53,6 +56,18 @@ void kv_redis_write_help(const struct kv_redis_command *command, struct kv_redis
 /* --- pubsub.c --- */
 /* A client of protocol 2 that has subscribed may do little else, which is answered. */
 bool kv_redis_may_now(struct kv_redis_call *call) KV_MUST_CHECK;
+
+/* --- cluster.c --- */
+/* The Sentinel port has no data. False: the command is answered. */
+bool kv_redis_sentinel_takes(struct kv_redis_call *call) KV_MUST_CHECK;
+/* Tells whether the node is a replica for this client, and then gives its master. */
+bool kv_redis_find_master(const struct kv_redis_call *call, struct kv_redis_node *ret_master);
+/* Answers ROLE on the Sentinel port. */
+void kv_redis_write_sentinel_role(const struct kv_redis_call *call);
+
+/* --- cursors.c --- */
+/* Asks the other members for the place of a walk's cursor. False: there is no need, or no way. */
+bool kv_redis_fetch_place(struct kv_redis_call *call) KV_MUST_CHECK;
 
 /* --- group.c --- */
 void kv_redis_render_group(struct kv_redis_group *group,
@@ -179,8 +194,8 @@ bool kv_redis_set_name(struct kv_redis_call *call, uint32_t word, char *name) KV
 bool kv_redis_integer(struct kv_redis_call *call, uint32_t word, int64_t *ret_value) KV_MUST_CHECK;
 /* The same of a time-out in milliseconds. */
 bool kv_redis_time_ms(struct kv_redis_call *call, uint32_t word, int64_t *ret_ms) KV_MUST_CHECK;
-/* The place behind which the cursor in this word goes on; empty: from the start. False: the word is
- * no cursor, which is answered. */
+/* The place behind which the cursor in this word goes on; empty: from the start. False: the call
+ * is answered, or is a dialog that fetches the place. */
 bool kv_redis_find_cursor(struct kv_redis_call *call,
                           uint32_t word,
                           ProtobufCBinaryData *ret_place) KV_MUST_CHECK;

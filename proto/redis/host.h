@@ -8,6 +8,7 @@
 #include "common/limits.h"
 #include "common/list.h"
 #include "common/names.h"
+#include "common/text/prefixes.h"
 #include "proto/keyspace.h"
 #include "proto/needs.h"
 #include "proto/redis/admin/commandlog.h"
@@ -70,11 +71,12 @@ struct kv_redis_usage {
     _Atomic size_t total_bytes;
 };
 
-/* A place in a walk through keys or elements, which the client knows by a number. */
-struct kv_redis_place {
-    uint8_t *bytes;
-    uint32_t size;
-    uint64_t user_id; /* a place tells of names that other users may not read */
+/* Places in walks through keys or elements, which clients know by a number (cursors.c). */
+struct kv_redis_places {
+    struct kv_names by_number, by_bytes;
+    struct kv_dlist open, continued; /* the least recently used first */
+    uint64_t n_made;
+    size_t bytes;
 };
 
 /* A channel or pattern to which clients of this node have subscribed. */
@@ -82,6 +84,7 @@ struct kv_redis_topic {
     struct kv_name name; /* first */
     enum kv_redis_topic_kind kind;
     int64_t n_subscribers;
+    struct kv_prefixed in_patterns;
     uint8_t text[];
 };
 
@@ -139,6 +142,7 @@ struct kv_redis_host {
     bool is_of_machine;
     uint64_t (*keep_place)(void *arg, struct kv_slice place);
     bool (*find_place)(void *arg, uint64_t number, struct kv_buf *to);
+    bool has_peers;           /* the port takes calls with a question (peers.h) */
     const char *cluster_name; /* may be NULL */
     int port;
     uint32_t process_id;
@@ -151,9 +155,8 @@ struct kv_redis_host {
     char master_names[KV_REDIS_MASTER_NAMES_MAX][KV_NAME_BYTES_MAX + 1]; /* a ring; "": free */
     uint64_t n_master_names;                                             /* ever */
     struct kv_names topics[KV_REDIS_KINDS];
-    struct kv_redis_place *places; /* a ring */
-    uint64_t first_place, next_place;
-    size_t place_bytes;
+    struct kv_prefixes patterns; /* those topics, by their literal start */
+    struct kv_redis_places places;
     struct kv_redis_log logs[KV_REDIS_LOGS];
     struct kv_redis_denial denials[KV_REDIS_DENIALS_MAX]; /* a ring */
     uint64_t first_denial, next_denial;
@@ -173,11 +176,12 @@ void kv_redis_host_deinit(struct kv_redis_host *host);
 uint64_t kv_redis_keep_place(struct kv_redis_host *host,
                              uint64_t user_id,
                              struct kv_slice place) KV_MUST_CHECK;
-/* Appends the place to `to`. False: it is forgotten or another user's, so the walk begins again. */
+/* Appends the place to `to`. False: it is forgotten, another node's or another user's. */
 bool kv_redis_find_place(struct kv_redis_host *host,
                          uint64_t user_id,
                          uint64_t number,
                          struct kv_buf *to);
+void kv_redis_forget_places(struct kv_redis_host *host);
 
 /* Counts a subscriber, until kv_redis_topic_remove(). Copies the name. NULL: no memory. */
 struct kv_redis_topic *

@@ -10,11 +10,16 @@
 /* FLUSHALL and FLUSHDB above the work limit: keys of one piece, and pieces. */
 #define KV_REDIS_FLUSH_PIECE_KEYS 8192u
 #define KV_REDIS_FLUSH_PIECES_MAX 100000u
-#define KV_REDIS_QUEUED_BYTES_MAX \
-    KV_REQUEST_BYTES_MAX            /* between MULTI and EXEC: they become one request */
-#define KV_REDIS_QUEUED_MAX 131072u /* commands of a transaction: 128 MiB of answers */
+/* Between MULTI and EXEC: any cluster takes the least commands and bytes, and more if the allowance
+ * of a command has so much for each. */
+#define KV_REDIS_QUEUED_MIN 131072u
+#define KV_REDIS_QUEUED_MAX KV_LONG_TXN_OPERATIONS_MAX
+#define KV_REDIS_QUEUED_COMMAND_BYTES 512u
+#define KV_REDIS_QUEUED_BYTES_MIN KV_REQUEST_BYTES_MAX
+#define KV_REDIS_QUEUED_BYTES_MAX KV_EXPANDED_BYTES_MAX
+#define KV_REDIS_QUEUED_BYTE_BYTES 8u
 #define KV_REDIS_WATCHED_BYTES_MAX (8 * KV_MIB) /* keys of WATCH: 100,000 of 70 bytes */
-#define KV_REDIS_PLACES_MAX 65536u              /* where walks by SCAN are; the oldest go first */
+#define KV_REDIS_PLACES_MAX 65536u /* where walks by SCAN are: 8 MiB beside their bytes */
 #define KV_REDIS_PLACE_BYTES_MAX (16 * KV_MIB)
 /* Of a command that holds each name against all commands, settings or clients: about 10 ms. */
 #define KV_REDIS_NAMES_MAX 1024u

@@ -5,18 +5,21 @@
 #include "proto/redis/shards.h"
 
 #include "common/budget.h"
+#include "common/math/min_max.h"
 #include "proto/commands.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 enum {
-    /* Of a watched key: its revision, its size. */
+    /* Of a watched key: its revision, its size. An absent key has that of the store, negated. */
     WATCHED_HEAD_BYTES = 12,
-    /* In place of a revision. */
-    FAILED = -1,
     /* Of a transaction that is rendered at once: each is held against all patterns. */
     QUICK_MESSAGES_MAX = 32,
 };
+
+/* In place of a revision. */
+#define FAILED INT64_MIN
 
 /* ---------------------------------------------------------------- multi and what follows */
 
@@ -44,11 +47,25 @@ static struct kv_slice take_bytes(const uint8_t **p)
     return bytes;
 }
 
+static uint64_t commands_max(const struct kv_redis_client *client)
+{
+    return kv_min_u64(
+        kv_max_u64(client->allowance_bytes / KV_REDIS_QUEUED_COMMAND_BYTES, KV_REDIS_QUEUED_MIN),
+        KV_REDIS_QUEUED_MAX);
+}
+
+static uint64_t bytes_max(const struct kv_redis_client *client)
+{
+    return kv_min_u64(
+        kv_max_u64(client->allowance_bytes / KV_REDIS_QUEUED_BYTE_BYTES, KV_REDIS_QUEUED_BYTES_MIN),
+        KV_REDIS_QUEUED_BYTES_MAX);
+}
+
 static int queue_words(struct kv_redis_client *client, const struct kv_redis_call *call)
 {
     const size_t before = client->queued.size;
     uint8_t *p = kv_buf_reserve(&client->queued, 4);
-    int status = p && client->n_queued < KV_REDIS_QUEUED_MAX ? 0 : KV_TOO_LARGE;
+    int status = p && client->n_queued < commands_max(client) ? 0 : KV_TOO_LARGE;
 
     if (status == 0) {
         kv_put_u32(p, call->n_words);
@@ -56,6 +73,9 @@ static int queue_words(struct kv_redis_client *client, const struct kv_redis_cal
     }
     for (uint32_t i = 0; i < call->n_words && status == 0; i++) {
         status = append_bytes(&client->queued, call->words[i]);
+    }
+    if (client->queued.size > bytes_max(client)) {
+        status = KV_TOO_LARGE;
     }
     if (status != 0) {
         client->queued.size = before;
@@ -102,13 +122,18 @@ bool kv_redis_queue(struct kv_redis_call *call)
     if (queue_words(client, call) != 0) {
         client->aborted = true;
         kv_redis_write_error(call->out,
-                             "ERR a transaction has at most %u commands and %llu bytes",
-                             KV_REDIS_QUEUED_MAX,
-                             KV_REDIS_QUEUED_BYTES_MAX);
+                             "ERR a transaction has at most %" PRIu64 " commands and %" PRIu64
+                             " bytes: send it in parts, or give the nodes more memory",
+                             commands_max(client),
+                             bytes_max(client));
         return true;
     }
     client->n_queued++;
-    kv_redis_write_text(call->out, "QUEUED");
+    if (!kv_redis_has_trait(call->command, KV_REDIS_WALKS) || !kv_redis_fetch_place(call)) {
+        kv_redis_write_text(call->out, "QUEUED");
+    } else if (!call->request) {
+        client->aborted = true;
+    }
     return true;
 }
 
@@ -252,6 +277,18 @@ static int translate_parts(struct kv_redis_call *exec)
     return status;
 }
 
+static void
+set_operand(const struct kv_redis_client *client, int64_t revision, Kv__Compare *compare)
+{
+    if (revision > 0 || client->lacks_absent_since) {
+        compare->operand_case = KV__COMPARE__OPERAND_MOD_REVISION;
+        compare->mod_revision = revision > 0 ? revision : 0;
+    } else {
+        compare->operand_case = KV__COMPARE__OPERAND_ABSENT_SINCE;
+        compare->absent_since = -revision;
+    }
+}
+
 /* Each watched key is as it was: a compare of the transaction. */
 static bool add_compares(struct kv_redis_call *exec, Kv__Txn *txn)
 {
@@ -278,8 +315,7 @@ static bool add_compares(struct kv_redis_call *exec, Kv__Txn *txn)
         kv__compare__init(&one->compare);
         kv__key_range__init(&one->range);
         one->compare.range = &one->range;
-        one->compare.operand_case = KV__COMPARE__OPERAND_MOD_REVISION;
-        one->compare.mod_revision = (int64_t)kv_get_u64(p);
+        set_operand(exec->client, (int64_t)kv_get_u64(p), &one->compare);
         p += 8;
         key = take_bytes(&p);
         one->range.start = kv_proto_of_slice(key);
@@ -492,7 +528,7 @@ void kv_redis_render_watch(const struct kv_redis_call *call,
     for (size_t i = 0; i < reply->txn->n_replies; i++) {
         const Kv__RangeResult *range = reply->txn->replies[i]->range;
 
-        call->revisions[i] = range->n_kvs > 0 ? range->kvs[0]->mod_revision : 0;
+        call->revisions[i] = range->n_kvs > 0 ? range->kvs[0]->mod_revision : -reply->revision;
     }
     kv_redis_write_text(out, "OK");
 }

@@ -4,6 +4,7 @@
 #include "proto/pack.h"
 #include "common/assert.h"
 #include "proto/bytes.h"
+#include "proto/entry.h"
 #include "proto/redis/redis.h"
 #include "proto/wire.h"
 
@@ -123,7 +124,8 @@ struct kv_slice kv_redis_pack(const Kv__Request *request, struct kv_arena *arena
     return kv_proto_pack_in(arena, &request->base);
 }
 
-struct kv_slice kv_redis_pack_command(const Kv__Request *request, struct kv_arena *arena)
+struct kv_slice
+kv_redis_pack_command(const Kv__Request *request, bool may_compress, struct kv_arena *arena)
 {
     Kv__Request bare = KV__REQUEST__INIT;
     uint8_t *bytes;
@@ -132,6 +134,14 @@ struct kv_slice kv_redis_pack_command(const Kv__Request *request, struct kv_aren
     bare.command_case = request->command_case;
     bare.put = request->put; /* all commands lie at this place */
     size = kv_proto_size_in_steps(&bare.base);
+    if (size > KV_REQUEST_BYTES_MAX && may_compress &&
+        bare.command_case == KV__REQUEST__COMMAND_TXN) {
+        bare.txn = kv_entry_compress(request->txn, arena);
+        if (!bare.txn) {
+            return (struct kv_slice){NULL, size > KV_EXPANDED_BYTES_MAX ? size : 0};
+        }
+        size = kv_proto_size(&bare.base);
+    }
     if (size > KV_ENTRY_BYTES_MAX) {
         return (struct kv_slice){NULL, size};
     }

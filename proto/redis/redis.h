@@ -162,7 +162,14 @@ struct kv_redis_client {
     _Atomic uint32_t n_topics; /* channels and patterns that it has subscribed to */
     _Atomic uint32_t n_of_kind[KV_REDIS_KINDS];
     struct kv_redis_tracking tracking;
-    bool lacks_channels;  /* of an older cluster: PUBLISH makes a topic, and no event is notified */
+    bool lacks_channels; /* of an older cluster: PUBLISH makes a topic, and no event is notified */
+    bool lacks_absent_since; /* of an older cluster: WATCH misses a key that came and went */
+    /* The memory that one command has in the state machine, by which MULTI may be larger than a
+     * request. 0 while the cluster has an older version. */
+    uint64_t allowance_bytes;
+    bool is_wide;         /* the setting redis-wide holds: counts and lists cover all members */
+    bool is_loading;      /* the node has not caught up since its start */
+    bool is_of_sentinel;  /* it has come to the Sentinel port */
     bool keeps_protected; /* its flushes set Delete.keep_protected */
     const char *version;  /* of Redis, that it is told; static */
     uint8_t shard_mode;   /* Kv__ShardMode; off for a script */
@@ -244,9 +251,12 @@ struct kv_redis_call {
     bool is_secret;    /* its words may have a password: they are shown nowhere, and are cleansed */
     bool logs_out;     /* the connection becomes the user `default` */
     bool only_tries;   /* its Login checks a password, and the connection stays as it is */
+    bool has_asked_for_place; /* of its cursor; it may be partial when that dialog has ended */
+    uint8_t n_losses;         /* of the walk that it continues */
     uint64_t user_id;
     /* Not NULL: a dialog. Its replies go to kv_redis_continue() and not to kv_redis_render(). */
     void (*step)(struct kv_redis_call *call, const Kv__Reply *reply);
+    struct kv_slice question; /* not empty: that dialog asks the other members (peers.h) */
     /* NULL: the command is answered already. */
     Kv__Request *request;
     struct kv_slice packed_command; /* of a large write: see kv_redis_pack_command() */
@@ -392,8 +402,9 @@ enum { KV_REDIS_PACKED_ROOM_BYTES = 128 };
 struct kv_slice kv_redis_pack(const Kv__Request *request, struct kv_arena *arena);
 /* Packs a request without the fields that it gets when it goes, in steps of a fiber. The arena has
  * KV_REDIS_PACKED_ROOM_BYTES for them on either side. A command that fits no entry of the log has
- * only a size. Size 0: no memory. */
-struct kv_slice kv_redis_pack_command(const Kv__Request *request, struct kv_arena *arena);
+ * only a size. Size 0: no memory. may_compress: as Txn.compressed. */
+struct kv_slice
+kv_redis_pack_command(const Kv__Request *request, bool may_compress, struct kv_arena *arena);
 /* Puts the other fields of the request before that result. Returns what kv_redis_pack() would. */
 struct kv_slice kv_redis_pack_rest(const Kv__Request *request, struct kv_slice command);
 

@@ -46,7 +46,8 @@ static void translate_all(void *arg)
     } while (call->is_partial);
     if (call->request && !call->step && kv_command_writes(call->request) &&
         !kv_fiber_is_abandoned()) {
-        call->packed_command = kv_redis_pack_command(call->request, call->arena);
+        call->packed_command =
+            kv_redis_pack_command(call->request, call->client->allowance_bytes > 0, call->arena);
     }
     /* Checking the request takes a turn of its own. */
     pause_if_due(arg);

@@ -367,15 +367,20 @@
       GRANTS, NONE, publish, publish, ERROR, .traits = PUBLISHES)                                  \
     X("pubsub", -2, "pubsub", 0, LOGIN, NONE, container, none, ERROR)                              \
     X("pubsub|channels", -2, "pubsub", PUBSUB | LOADING | STALE,                                   \
-      LOGIN, NONE, pubsub_channels, none, ERROR)                                                   \
+      LOGIN, NONE, pubsub_channels, pubsub_channels, ERROR,                                        \
+      .traits = IN_SCRIPTS, .called_since = 12)                                                    \
     X("pubsub|numpat", 2, "pubsub", PUBSUB | LOADING | STALE,                                      \
-      LOGIN, NONE, pubsub_numpat, none, ERROR)                                                     \
+      LOGIN, NONE, pubsub_numpat, pubsub_numpat, ERROR,                                            \
+      .traits = IN_SCRIPTS, .called_since = 12)                                                    \
     X("pubsub|numsub", -2, "pubsub", PUBSUB | LOADING | STALE,                                     \
-      LOGIN, NONE, pubsub_numsub, none, ERROR)                                                     \
+      LOGIN, NONE, pubsub_numsub, pubsub_numsub, ERROR,                                            \
+      .traits = IN_SCRIPTS, .called_since = 12)                                                    \
     X("pubsub|shardchannels", -2, "pubsub", PUBSUB | LOADING | STALE,                              \
-      LOGIN, NONE, pubsub_channels, none, ERROR, .variant = SHARDED)                               \
+      LOGIN, NONE, pubsub_channels, pubsub_channels, ERROR, .variant = SHARDED,                    \
+      .traits = IN_SCRIPTS, .called_since = 12)                                                    \
     X("pubsub|shardnumsub", -2, "pubsub", PUBSUB | LOADING | STALE,                                \
-      LOGIN, NONE, pubsub_numsub, none, ERROR, .variant = SHARDED)                                 \
+      LOGIN, NONE, pubsub_numsub, pubsub_numsub, ERROR, .variant = SHARDED,                        \
+      .traits = IN_SCRIPTS, .called_since = 12)                                                    \
     X("punsubscribe", -1, "pubsub", TOPICS, LOGIN, NONE, subscribe, none, ERROR,                   \
       .variant = PATTERNS | ENDS, .traits = CHANGES_TOPICS)                                        \
     X("quit", -1, "connection", ALWAYS, NOTHING, NONE, quit, none, ERROR,                          \

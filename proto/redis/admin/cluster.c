@@ -25,8 +25,13 @@ static void look(const struct kv_redis_client *client, struct kv_redis_facts *re
 
     client->host->facts(client->host->arg, ret_facts);
     if (self->port == 0) {
-        snprintf(self->host, sizeof self->host, "%s", client->local_host);
-        self->port = client->local_port;
+        /* A client of the Unix socket is on this host. */
+        snprintf(self->host,
+                 sizeof self->host,
+                 "%s",
+                 client->local_host[0] == '/' ? "127.0.0.1" : client->local_host);
+        self->port = client->is_of_sentinel || client->local_port == 0 ? client->host->port
+                                                                       : client->local_port;
     }
     for (size_t i = 0; i < ret_facts->n_others; i++) {
         const struct kv_redis_node other = ret_facts->others[i];
@@ -60,6 +65,18 @@ static const struct kv_redis_node *node_at(const struct kv_redis_facts *facts, s
     return i == 0 ? master : &facts->others[i - 1] == master ? &facts->self : &facts->others[i - 1];
 }
 
+bool kv_redis_find_master(const struct kv_redis_call *call, struct kv_redis_node *ret_master)
+{
+    struct kv_redis_facts facts;
+
+    if (!kv_redis_is_sharded(call) || call->client->is_of_sentinel) {
+        return false;
+    }
+    look(call->client, &facts);
+    *ret_master = *master_of(&facts);
+    return ret_master->id != facts.self.id;
+}
+
 /* As redis names its nodes: 40 digits. Node 0 is the shard. Two shards may have one cluster id. */
 static const char *
 format_shard_id(uint32_t shard, uint64_t cluster_id, uint64_t node_id, char id[ID_BYTES])
@@ -88,6 +105,32 @@ static size_t own_names(const struct kv_redis_host *host, const char *ret_names[
     ret_names[0] = "mymaster";
     ret_names[1] = host->cluster_name;
     return ret_names[1] && ret_names[1][0] && strcmp(ret_names[0], ret_names[1]) != 0 ? 2 : 1;
+}
+
+bool kv_redis_sentinel_takes(struct kv_redis_call *call)
+{
+    if (call->command->needs != KV_REDIS_NEEDS_GRANTS ||
+        kv_redis_has_trait(call->command, KV_REDIS_CHANGES_TOPICS)) {
+        return true;
+    }
+    kv_redis_write_error(call->out,
+                         "ERR unknown command '%s' on the Sentinel port: send it to the port "
+                         "of redis-listen",
+                         call->command->name);
+    return false;
+}
+
+void kv_redis_write_sentinel_role(const struct kv_redis_call *call)
+{
+    const char *names[2];
+    const size_t n = own_names(call->host, names);
+
+    kv_redis_write_array(call->out, 2);
+    kv_redis_write_string(call->out, "sentinel");
+    kv_redis_write_array(call->out, n);
+    for (size_t i = 0; i < n; i++) {
+        kv_redis_write_string(call->out, names[i]);
+    }
 }
 
 /* Keeps another name, since a change of the master is published by name. */
@@ -224,7 +267,8 @@ void kv_redis_translate_sentinel_masters(struct kv_redis_call *call)
     }
 }
 
-/* sentinels, replicas, slaves */
+/* sentinels, replicas, slaves. The Sentinel port lists none: each node says that it is a master,
+ * and StackExchange.Redis must know only one. */
 void kv_redis_translate_sentinel_others(struct kv_redis_call *call)
 {
     const bool of_sentinels = kv_redis_is(call, 1, "sentinels");
@@ -232,6 +276,9 @@ void kv_redis_translate_sentinel_others(struct kv_redis_call *call)
     char name[LINE_BYTES];
 
     look(call->client, &facts);
+    if (call->client->is_of_sentinel) {
+        facts.n_others = 0;
+    }
     kv_redis_write_array(call->out, facts.n_others);
     for (size_t i = 0; i < facts.n_others; i++) {
         const struct kv_redis_node *node = of_sentinels ? &facts.others[i] : node_at(&facts, i + 1);

@@ -70,6 +70,7 @@ void kv_redis_translate_select(struct kv_redis_call *call)
 static void write_hello(struct kv_redis_call *call)
 {
     struct kv_redis_out *out = call->out;
+    struct kv_redis_node master;
 
     kv_redis_write_map(out, 7);
     kv_redis_write_string(out, "server");
@@ -83,7 +84,7 @@ static void write_hello(struct kv_redis_call *call)
     kv_redis_write_string(out, "mode");
     kv_redis_write_string(out, kv_redis_mode_name(call));
     kv_redis_write_string(out, "role");
-    kv_redis_write_string(out, "master");
+    kv_redis_write_string(out, kv_redis_find_master(call, &master) ? "replica" : "master");
     kv_redis_write_string(out, "modules");
     kv_redis_write_array(out, 0);
 }

@@ -62,7 +62,7 @@ add_server(struct kv_redis_call *call, const struct kv_redis_facts *facts, struc
         call->client->version,
         kv_redis_mode_name(call),
         host->process_id,
-        (unsigned long long)host->run,
+        (unsigned long long)(call->client->is_wide ? facts->cluster_id : host->run),
         host->port,
         (unsigned long long)host->unix_us(),
         (unsigned long long)(facts->uptime_ms / 1000),
@@ -266,14 +266,25 @@ add_cpu(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct t
         (double)facts->user_cpu_us / 1e6);
 }
 
-/* Each node takes writes, so each is a master; the others are no replicas of it that a client could
- * ask for old values. */
+/* Each node takes writes, so without shards each is a master. It lists no replicas that a client
+ * could ask for old values. */
 static void
 add_replication(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
 {
-    (void)call;
+    struct kv_redis_node master;
+
+    if (kv_redis_find_master(call, &master)) {
+        add(text,
+            "role:slave\r\nmaster_host:%s\r\nmaster_port:%d\r\nmaster_link_status:%s\r\n",
+            master.host,
+            master.port,
+            facts->is_serving ? "up" : "down");
+        add_number(text, "slave_repl_offset", facts->commit_index);
+    } else {
+        add(text, "role:master\r\n");
+    }
     add(text,
-        "role:master\r\nconnected_slaves:0\r\nmaster_failover_state:no-failover\r\n"
+        "connected_slaves:0\r\nmaster_failover_state:no-failover\r\n"
         "master_repl_offset:%llu\r\n",
         (unsigned long long)facts->commit_index);
 }
@@ -414,7 +425,8 @@ static void write_info(struct kv_redis_call *call)
 
     find_visible_facts(call, &facts);
     for (size_t i = 0; i < sizeof sections / sizeof sections[0]; i++) {
-        if (is_asked(call, sections[i].name)) {
+        if (is_asked(call, sections[i].name) &&
+            !(call->client->is_of_sentinel && sections[i].add == add_replication)) {
             add(&text, "%s# %s\r\n", text.size > 0 ? "\r\n" : "", sections[i].title);
             sections[i].add(call, &facts, &text);
         }
@@ -448,8 +460,22 @@ void kv_redis_translate_time(struct kv_redis_call *call)
 void kv_redis_translate_role(struct kv_redis_call *call)
 {
     struct kv_redis_facts facts = {0};
+    struct kv_redis_node master;
 
+    if (call->client->is_of_sentinel) {
+        kv_redis_write_sentinel_role(call);
+        return;
+    }
     call->host->facts(call->host->arg, &facts);
+    if (kv_redis_find_master(call, &master)) {
+        kv_redis_write_array(call->out, 5);
+        kv_redis_write_string(call->out, "slave");
+        kv_redis_write_string(call->out, master.host);
+        kv_redis_write_integer(call->out, master.port);
+        kv_redis_write_string(call->out, facts.is_serving ? "connected" : "connecting");
+        kv_redis_write_integer(call->out, (int64_t)facts.commit_index);
+        return;
+    }
     kv_redis_write_array(call->out, 3);
     kv_redis_write_string(call->out, "master");
     kv_redis_write_integer(call->out, (int64_t)facts.commit_index);

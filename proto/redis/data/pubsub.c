@@ -1,5 +1,6 @@
 /* Channels. The connection has the subscriptions (server/api/redis/resp_topics.c); the host counts
- * them by name, for PUBLISH and PUBSUB. */
+ * them by name, for PUBLISH and PUBSUB. The state machine has the counts of all nodes. */
+#include "common/math/min_max.h"
 #include "proto/redis/access.h"
 #include "proto/redis/glob.h"
 #include "proto/redis/shards.h"
@@ -30,6 +31,14 @@ make_topic(struct kv_redis_host *host, enum kv_redis_topic_kind kind, struct kv_
         free(topic);
         return NULL;
     }
+    if (kind == KV_REDIS_PATTERN &&
+        kv_prefixes_add(&host->patterns,
+                        &topic->in_patterns,
+                        kv_slice_of(name.data, kv_redis_glob_prefix(name))) != 0) {
+        kv_names_remove(&host->topics[kind], &topic->name);
+        free(topic);
+        return NULL;
+    }
     return topic;
 }
 
@@ -52,6 +61,9 @@ void kv_redis_topic_remove(struct kv_redis_host *host, struct kv_redis_topic *to
 {
     host->lock(host->arg);
     if (--topic->n_subscribers == 0) {
+        if (topic->kind == KV_REDIS_PATTERN) {
+            kv_prefixes_remove(&host->patterns, &topic->in_patterns);
+        }
         kv_names_remove(&host->topics[topic->kind], &topic->name);
         free(topic);
     }
@@ -82,15 +94,24 @@ static bool matches(struct kv_slice pattern, struct kv_slice name, uint64_t *ste
 static int64_t
 count_by_patterns(const struct kv_redis_host *host, struct kv_slice channel, uint64_t *steps)
 {
-    const struct kv_names *patterns = &host->topics[KV_REDIS_PATTERN];
     int64_t n = 0;
 
-    for (const struct kv_name *name = NULL; (name = kv_names_next(patterns, name));) {
-        if (matches(name->text, channel, steps)) {
-            n += ((const struct kv_redis_topic *)name)->n_subscribers;
-        }
+    for (struct kv_prefixed *each = NULL;
+         (each = kv_prefixes_next(&host->patterns, channel, each));) {
+        const struct kv_redis_topic *topic =
+            KV_CONTAINER_OF(each, struct kv_redis_topic, in_patterns);
+
+        n += matches(topic->name.text, channel, steps) ? topic->n_subscribers : 0;
     }
     return n;
+}
+
+/* Tells whether the state machine counts, for all members. */
+static bool is_wide(const struct kv_redis_call *call)
+{
+    enum { SUBSCRIBERS_VERSION = 12 };
+
+    return call->host->is_of_machine ? call->version >= SUBSCRIBERS_VERSION : call->client->is_wide;
 }
 
 /* ---------------------------------------------------------------- publish, spublish */
@@ -105,10 +126,11 @@ void kv_redis_translate_publish(struct kv_redis_call *call)
         publish->payload = kv_redis_bytes(call, 2);
         publish->sharded = kv_redis_is_variant(call, KV_REDIS_SHARDED);
         publish->transient = publish->sharded || !call->client->lacks_channels;
+        publish->counts = is_wide(call);
     }
 }
 
-/* Counts the subscribers of this node. */
+/* The reply has no count of a message that has skipped the log. */
 void kv_redis_render_publish(const struct kv_redis_call *call,
                              const Kv__Reply *reply,
                              struct kv_redis_out *out)
@@ -118,7 +140,6 @@ void kv_redis_render_publish(const struct kv_redis_call *call,
     const uint64_t steps_before = out->steps;
     int64_t n;
 
-    (void)reply;
     host->lock(host->arg);
     n = kv_redis_is_variant(call, KV_REDIS_SHARDED)
             ? count_of(host, KV_REDIS_SHARD, channel)
@@ -127,7 +148,7 @@ void kv_redis_render_publish(const struct kv_redis_call *call,
     host->unlock(host->arg);
     /* Nothing pauses under the lock. */
     kv_fiber_step_by((out->steps - steps_before) / KV_REDIS_GLOB_FIBER_STEP);
-    kv_redis_write_integer(out, n);
+    kv_redis_write_integer(out, (int64_t)kv_max_u64((uint64_t)n, reply->publish->receivers));
 }
 
 /* ---------------------------------------------------------------- subscribe and its kin */
@@ -175,12 +196,63 @@ static bool may_see(const struct kv_redis_client *client, struct kv_slice channe
            (client->user.name && client->host->has_right(&client->user, &need));
 }
 
+static Kv__Subscribers *ask_machine(struct kv_redis_call *call)
+{
+    static const Kv__SubscriberKind kinds[KV_REDIS_KINDS] = {
+        [KV_REDIS_CHANNEL] = KV__SUBSCRIBER_KIND__OF_CHANNEL,
+        [KV_REDIS_PATTERN] = KV__SUBSCRIBER_KIND__OF_PATTERN,
+        [KV_REDIS_SHARD] = KV__SUBSCRIBER_KIND__OF_SHARD_CHANNEL};
+    Kv__Subscribers *command =
+        kv_redis_ask(call, KV__REQUEST__COMMAND_SUBSCRIBERS, &kv__subscribers__descriptor);
+
+    if (command) {
+        command->kind = kinds[kv_redis_topic_kind_of(call->command)];
+    }
+    return command;
+}
+
+/* The channels that PUBSUB CHANNELS has found. */
+struct listing {
+    struct kv_buf bytes;
+    struct kv_redis_out out;
+    size_t n;
+};
+
+static void begin_listing(const struct kv_redis_call *call, struct listing *ret_listing)
+{
+    *ret_listing = (struct listing){.out = {.to = &ret_listing->bytes, .protocol = call->protocol}};
+    kv_buf_init(&ret_listing->bytes, KV_REPLY_FRAME_BYTES_MAX);
+}
+
+static void list(const struct kv_redis_call *call, struct kv_slice name, struct listing *listing)
+{
+    if (call->n_words == 2 || matches(call->words[2], name, &listing->out.steps)) {
+        kv_redis_write_bulk(&listing->out, name);
+        listing->n++;
+    }
+}
+
+static void
+end_listing(const struct kv_redis_call *call, struct listing *listing, struct kv_redis_out *out)
+{
+    if (listing->out.status == KV_NO_MEMORY && call->host->is_of_machine) {
+        out->status = KV_NO_MEMORY;
+    } else if (listing->out.status != 0 || listing->out.steps > KV_REDIS_MATCH_STEPS_MAX) {
+        kv_redis_write_error(out,
+                             "ERR too many channels to list: give a pattern that begins with "
+                             "more of their name");
+    } else {
+        kv_redis_write_array(out, listing->n);
+        kv_redis_write_raw(out, kv_buf_slice(&listing->bytes));
+    }
+    out->steps += kv_min_u64(listing->out.steps, KV_REDIS_MATCH_STEPS_MAX);
+    kv_buf_deinit(&listing->bytes);
+}
+
 void kv_redis_translate_pubsub_channels(struct kv_redis_call *call)
 {
     const struct kv_names *topics = &call->host->topics[kv_redis_topic_kind_of(call->command)];
-    struct kv_buf listed;
-    struct kv_redis_out names = {.to = &listed, .protocol = call->protocol};
-    size_t n = 0;
+    struct listing listing;
 
     if (call->n_words > 3) {
         kv_redis_write_error(call->out,
@@ -190,31 +262,74 @@ void kv_redis_translate_pubsub_channels(struct kv_redis_call *call)
                              (const char *)call->words[1].data);
         return;
     }
-    kv_buf_init(&listed, KV_REPLY_FRAME_BYTES_MAX);
+    if (is_wide(call)) {
+        const struct kv_slice pattern = call->n_words > 2 ? call->words[2] : kv_slice_str("");
+        Kv__Subscribers *command = ask_machine(call);
+
+        if (command) {
+            command->lists = true;
+            command->prefix =
+                kv_proto_of_slice(kv_slice_of(pattern.data, kv_redis_glob_prefix(pattern)));
+            call->is_long = true;
+        }
+        return;
+    }
+    begin_listing(call, &listing);
     call->host->lock(call->host->arg);
     for (const struct kv_name *name = NULL; (name = kv_names_next(topics, name));) {
-        if (may_see(call->client, name->text) &&
-            (call->n_words == 2 || matches(call->words[2], name->text, &names.steps))) {
-            kv_redis_write_bulk(&names, name->text);
-            n++;
+        if (may_see(call->client, name->text)) {
+            list(call, name->text, &listing);
         }
     }
     call->host->unlock(call->host->arg);
-    if (names.status != 0 || names.steps > KV_REDIS_MATCH_STEPS_MAX) {
-        kv_redis_write_error(call->out,
-                             "ERR too many channels to list: give a pattern that begins with "
-                             "more of their name");
-    } else {
-        kv_redis_write_array(call->out, n);
-        kv_redis_write_raw(call->out, kv_slice_of(listed.data, listed.size));
+    end_listing(call, &listing, call->out);
+}
+
+void kv_redis_render_pubsub_channels(const struct kv_redis_call *call,
+                                     const Kv__Reply *reply,
+                                     struct kv_redis_out *out)
+{
+    struct listing listing;
+
+    begin_listing(call, &listing);
+    for (size_t i = 0; i < reply->subscribers->n_names; i++) {
+        kv_fiber_step();
+        list(call, kv_slice_of_proto(reply->subscribers->names[i]), &listing);
     }
-    kv_buf_deinit(&listed);
+    end_listing(call, &listing, out);
+}
+
+static void ask_counts(struct kv_redis_call *call)
+{
+    Kv__Subscribers *command = ask_machine(call);
+
+    if (command) {
+        command->names = kv_redis_alloc(call, call->n_words * sizeof *command->names);
+    }
+    for (uint32_t i = 2; command && command->names && i < call->n_words; i++) {
+        command->names[command->n_names++] = kv_redis_bytes(call, i);
+    }
+}
+
+void kv_redis_render_pubsub_numsub(const struct kv_redis_call *call,
+                                   const Kv__Reply *reply,
+                                   struct kv_redis_out *out)
+{
+    kv_redis_write_array(out, 2 * reply->subscribers->n_counts);
+    for (size_t i = 0; i < reply->subscribers->n_counts; i++) {
+        kv_redis_write_bulk(out, call->words[i + 2]);
+        kv_redis_write_integer(out, (int64_t)reply->subscribers->counts[i]);
+    }
 }
 
 void kv_redis_translate_pubsub_numsub(struct kv_redis_call *call)
 {
     const enum kv_redis_topic_kind kind = kv_redis_topic_kind_of(call->command);
 
+    if (is_wide(call)) {
+        ask_counts(call);
+        return;
+    }
     kv_redis_write_array(call->out, 2 * ((size_t)call->n_words - 2));
     for (uint32_t i = 2; i < call->n_words; i++) {
         int64_t n = 0;
@@ -233,8 +348,20 @@ void kv_redis_translate_pubsub_numpat(struct kv_redis_call *call)
 {
     size_t n;
 
+    if (is_wide(call)) {
+        (void)ask_machine(call);
+        return;
+    }
     call->host->lock(call->host->arg);
     n = call->host->topics[KV_REDIS_PATTERN].n;
     call->host->unlock(call->host->arg);
     kv_redis_write_integer(call->out, (int64_t)n);
+}
+
+void kv_redis_render_pubsub_numpat(const struct kv_redis_call *call,
+                                   const Kv__Reply *reply,
+                                   struct kv_redis_out *out)
+{
+    (void)call;
+    kv_redis_write_integer(out, (int64_t)reply->subscribers->patterns);
 }

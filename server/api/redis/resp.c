@@ -2,10 +2,17 @@
  * docs/internals/redis.md describes the way of a command. */
 #include "server/api/redis/resp_conn.h"
 
+#include "server/config/config.h"
+
 #include <string.h>
 
-/* Of the machine: transient messages and keyspace events. */
-enum { CHANNELS_VERSION = 10 };
+enum {
+    /* Of the machine: transient messages and keyspace events; Compare.absent_since. */
+    CHANNELS_VERSION = 10,
+    ABSENT_SINCE_VERSION = 12,
+    /* A client's id ends with so many bits of the node's, so that it differs between members. */
+    NODE_BITS = 12,
+};
 
 static struct resp_conn *resp_of(struct kv_conn *conn)
 {
@@ -18,8 +25,12 @@ static void on_open(struct kv_conn *conn)
 {
     struct resp_conn *resp = resp_of(conn);
     struct kv_resp_server *shared = kv_resp_server_of(conn->thread->server);
+    const uint64_t node_id = conn->thread->server->options.config->node_id;
+    const uint64_t number = atomic_fetch_add(&shared->n_clients, 1) + 1;
 
-    kv_redis_client_init(&resp->client, &shared->host, atomic_fetch_add(&shared->n_clients, 1) + 1);
+    kv_redis_client_init(
+        &resp->client, &shared->host, number << NODE_BITS | node_id % (1u << NODE_BITS));
+    resp->client.is_of_sentinel = conn->api == &kv_api_sentinel;
     resp->tally = &kv_resp_thread_of(conn->thread)->tally;
     kv_pipeline_open(conn, &resp->pipeline, &kv_resp_pipeline_ops);
     kv_buf_init(&resp->early, KV_CHANNEL_UNREAD_BYTES_MAX);
@@ -110,24 +121,36 @@ static int ask(struct resp_conn *resp,
     return status;
 }
 
+/* Gives the client what its commands must know of the node. */
+static void tell_status(struct kv_net_thread *thread, struct kv_redis_client *client)
+{
+    const struct kv_node_status *status = kv_net_thread_status(thread);
+    const uint32_t version = status->awaits_version ? KV_MACHINE_VERSION : status->machine_version;
+
+    client->lacks_channels = version < CHANNELS_VERSION;
+    client->lacks_absent_since = version < ABSENT_SINCE_VERSION;
+    client->version = version < 11 ? KV_REDIS_VERSION_BEFORE_11 : KV_REDIS_VERSION;
+    client->shard_mode =
+        (uint8_t)(thread->shards ? thread->shards->mode : KV__SHARD_MODE__SHARDS_OFF);
+    client->is_wide =
+        status->settings.redis_wide && client->shard_mode == KV__SHARD_MODE__SHARDS_OFF;
+    /* No node looks into a compressed transaction for fields that are too new. */
+    client->allowance_bytes =
+        status->machine_version == KV_MACHINE_VERSION ? status->allowance_bytes : 0;
+    client->is_loading = !status->has_caught_up;
+}
+
 /* Translates a command, and does what it changes of client tracking. NULL: no memory. */
 static struct kv_redis_call *translate(struct resp_conn *resp,
                                        struct kv_net_batch **batch,
                                        const struct kv_redis_words *words,
                                        struct kv_redis_out *out)
 {
-    const struct kv_node_status *status = kv_net_thread_status(resp->conn.thread);
-    const struct kv_shard_table *shards = resp->conn.thread->shards;
     const size_t before = out->to->size;
     struct kv_redis_call *call = resp->paused.call;
     struct kv_error error;
 
-    resp->client.lacks_channels =
-        status->machine_version < CHANNELS_VERSION && !status->awaits_version;
-    resp->client.version = status->machine_version < 11 && !status->awaits_version
-                               ? KV_REDIS_VERSION_BEFORE_11
-                               : KV_REDIS_VERSION;
-    resp->client.shard_mode = (uint8_t)(shards ? shards->mode : KV__SHARD_MODE__SHARDS_OFF);
+    tell_status(resp->conn.thread, &resp->client);
     resp->client.pause_ns = resp->conn.thread->now_ns + KV_NET_SLICE_NS;
     if (call) {
         kv_redis_translate_more(call, out);
@@ -135,7 +158,7 @@ static struct kv_redis_call *translate(struct resp_conn *resp,
         resp->was_paused = kv_resp_is_paused(resp);
         call = kv_redis_translate(&resp->client, &(*batch)->arena, words, out);
     }
-    if (call && call->is_partial) {
+    if (call && (call->is_partial || (call->step && call->has_asked_for_place))) {
         return call;
     }
     /* What a large pop keeps of other commands is little beside its own memory. */
@@ -208,6 +231,9 @@ static int run(struct resp_conn *resp,
         kv_resp_pause(resp, &(struct resp_paused){call, batch, *words});
         return 0;
     }
+    if (call->step && call->has_asked_for_place && call->has_run) {
+        return kv_resp_dialog_begin(resp, batch, call, words);
+    }
     if (call->is_long || (!call->request && is_slice_over(resp))) {
         kv_conn_yield(&resp->conn);
     }
@@ -222,7 +248,7 @@ static int run(struct resp_conn *resp,
                                kv_slice_of(rest->data - words->bytes.size, words->bytes.size));
     }
     if (call->request && call->step) {
-        return kv_resp_dialog_begin(resp, batch, call, words->bytes);
+        return kv_resp_dialog_begin(resp, batch, call, words);
     }
     if (call->topics != KV_REDIS_LEAVES_TOPICS) {
         kv_redis_tally_add(resp->tally, call, kv_slice_of(NULL, 0), 0);
@@ -258,7 +284,8 @@ static int run_paused(struct resp_conn *resp)
 
 static bool may_take(const struct resp_conn *resp)
 {
-    return kv_pipeline_may_take(&resp->conn) && !resp->client.closes && !resp->client.is_killed;
+    return kv_pipeline_may_take(&resp->conn) && !resp->client.closes && !resp->client.is_killed &&
+           !kv_resp_holds_messages(resp);
 }
 
 /* Continues the commands that were taken and have not gone yet. */
@@ -324,7 +351,7 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
         kv_pipeline_close(conn);
     }
     size = kv_pipeline_end_take(conn, status ? status : size, ret_error);
-    conn->is_busy = conn->is_busy || resp->client.is_killed;
+    conn->is_busy = conn->is_busy || resp->client.is_killed || kv_resp_holds_messages(resp);
     return size;
 }
 
@@ -455,24 +482,23 @@ static size_t trim(struct kv_conn *conn, size_t keep_bytes)
            resp->dialog.answer.capacity + kv_redis_partial_bytes(&resp->client);
 }
 
+/* With the head of a word that would be too much. */
+#define MESSAGE_BYTES_MAX (KV_REQUEST_BYTES_MAX + KV_REDIS_LINE_BYTES_MAX)
+#define PROTOCOL                                                                                  \
+    .message_bytes_max = MESSAGE_BYTES_MAX, .conn_bytes = sizeof(struct resp_conn),               \
+    KV_PIPELINE_PROTOCOL, .has_many_subscriptions = true, .open = on_open, .take = take,          \
+    .answer = answer, .more = more, .refuse = refuse, .end = end, .done = done, .tick = tick,     \
+    .trim = trim, .deinit = on_deinit, .reply_size = kv_resp_reply_size, .reply = kv_resp_render, \
+    .stream_item = kv_resp_render_item
+
 const struct kv_protocol kv_protocol_redis = {
     .users = "clients of redis",
     .listen_option = "redis-listen",
-    /* With the head of a word that would be too much. */
-    .message_bytes_max = KV_REQUEST_BYTES_MAX + KV_REDIS_LINE_BYTES_MAX,
-    .conn_bytes = sizeof(struct resp_conn),
-    KV_PIPELINE_PROTOCOL,
-    .open = on_open,
-    .take = take,
-    .answer = answer,
-    .more = more,
-    .refuse = refuse,
-    .end = end,
-    .done = done,
-    .tick = tick,
-    .trim = trim,
-    .deinit = on_deinit,
-    .reply_size = kv_resp_reply_size,
-    .reply = kv_resp_render,
-    .stream_item = kv_resp_render_item,
+    PROTOCOL,
+};
+
+const struct kv_protocol kv_protocol_sentinel = {
+    .users = "clients of a Redis Sentinel",
+    .listen_option = "sentinel-listen",
+    PROTOCOL,
 };

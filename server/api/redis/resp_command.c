@@ -192,9 +192,15 @@ conclude(struct kv_conn *conn, struct kv_pipeline_command *command, struct kv_sl
     return 0;
 }
 
+/* A command sees the subscriptions that its connection has changed before it. */
+static bool must_wait(struct kv_conn *conn, const struct kv_pipeline_command *command)
+{
+    return ((struct resp_conn *)conn)->n_changes > 0 || kv_resp_pause_holds(conn, command);
+}
+
 const struct kv_pipeline_ops kv_resp_pipeline_ops = {
     .conclude = conclude,
-    .is_paused = kv_resp_pause_holds,
+    .is_paused = must_wait,
     .counted_bytes = counted_bytes,
     .pack = pack,
     .sets_by_redis = true,

@@ -7,8 +7,9 @@
 #include "server/machine/store/shards/table.h"
 #include "server/net/pipeline/pipeline.h"
 
-extern const struct kv_api kv_api_redis;
-extern const struct kv_protocol kv_protocol_redis;
+/* The Sentinel port has no state of its own. */
+extern const struct kv_api kv_api_redis, kv_api_sentinel;
+extern const struct kv_protocol kv_protocol_redis, kv_protocol_sentinel;
 
 /* What all connections of the port share. */
 struct kv_resp_server {
@@ -45,8 +46,9 @@ static inline struct kv_resp_thread *kv_resp_thread_of(const struct kv_net_threa
 struct resp_dialog {
     struct kv_redis_call *call; /* NULL: there is none */
     struct kv_net_batch *batch; /* its memory */
-    struct kv_slice secret;     /* its words, if they are to be cleansed */
-    uint64_t place;             /* of its answer */
+    struct kv_redis_words words;
+    bool is_secret; /* they are to be cleansed */
+    uint64_t place; /* of its answer */
     uint64_t began_ns;
     struct kv_buf answer;
     int status; /* of writing the answer */
@@ -73,11 +75,14 @@ struct resp_conn {
     struct kv_redis_client client;
     struct kv_redis_usage usage;
     struct kv_redis_reader reader;
-    struct kv_redis_tally *tally; /* its thread's */
-    struct kv_names topics;       /* channels and patterns */
-    struct kv_buf early;          /* pushes that wait for an answer without a place of their own */
-    uint64_t cause_place;         /* of the write that has caused one of them */
-    uint64_t cause_due_ns;        /* they wait for it until then; 0: they do not */
+    struct kv_redis_tally *tally;            /* its thread's */
+    struct kv_names topics;                  /* channels and patterns */
+    struct kv_dlist of_kind[KV_REDIS_KINDS]; /* the same, the oldest first */
+    size_t n_changes;                        /* of these, which the core has not confirmed */
+    uint64_t held_until;   /* the place after the answer to SUBSCRIBE that `early` waits for */
+    struct kv_buf early;   /* pushes that wait for an answer without a place of their own */
+    uint64_t cause_place;  /* of the write that has caused one of them */
+    uint64_t cause_due_ns; /* they wait for it until then; 0: they do not */
     struct kv_net_request *tracker, *former_tracker;
     uint64_t tracker_identity;
     struct resp_mail mail;
@@ -118,11 +123,11 @@ bool kv_resp_pause_holds(struct kv_conn *conn, const struct kv_pipeline_command 
 void kv_resp_share_scripts(struct kv_server *server);
 
 /* --- resp_dialog.c --- */
-/* Takes a call that has a `step`, and the bytes of its words. KV_NO_MEMORY. */
+/* Takes a call that has a `step`. KV_NO_MEMORY. */
 int kv_resp_dialog_begin(struct resp_conn *resp,
                          struct kv_net_batch *batch,
                          struct kv_redis_call *call,
-                         struct kv_slice bytes) KV_MUST_CHECK;
+                         const struct kv_redis_words *words) KV_MUST_CHECK;
 /* Takes the packed reply to its request. Makes the next request, or answers. */
 void kv_resp_dialog_reply(struct resp_conn *resp, struct kv_slice packed);
 void kv_resp_dialog_forget(struct resp_conn *resp);
@@ -220,6 +225,11 @@ struct resp_push kv_resp_push_begin(struct resp_conn *resp);
 void kv_resp_push_end(struct resp_conn *resp, const struct resp_push *push);
 /* T16: the next pushes follow the answer in this place. */
 void kv_resp_push_after(struct resp_conn *resp, uint64_t place);
+/* Tells whether a message waits for the answer to its SUBSCRIBE. No command is taken meanwhile. */
+static inline bool kv_resp_holds_messages(const struct resp_conn *resp)
+{
+    return resp->held_until > 0 && !kv_pipeline_has_left(&resp->conn, resp->held_until - 1);
+}
 /* Writes the pushes in resp->early, unless an answer still holds them. */
 void kv_resp_push_early(struct resp_conn *resp);
 void kv_resp_topic_item(struct resp_conn *resp,

@@ -17,7 +17,9 @@ void kv_resp_dialog_forget(struct resp_conn *resp)
     struct resp_dialog *dialog = &resp->dialog;
 
     if (dialog->call) {
-        cleanse(dialog->secret.data, dialog->secret.size);
+        if (dialog->is_secret) {
+            cleanse(dialog->words.bytes.data, dialog->words.bytes.size);
+        }
         kv_buf_deinit(&dialog->answer);
         kv_net_batch_recycle(dialog->batch);
         dialog->call = NULL;
@@ -81,6 +83,22 @@ static void on_hash(struct kv_conn *conn, const struct kv_login_outcome *outcome
 
 /* ---------------------------------------------------------------- requests */
 
+/* False: no memory. */
+static bool add_question(struct kv_pipeline_command *command, const struct kv_redis_call *call)
+{
+    struct kv_op *op = &command->request.op;
+
+    if (call->question.size == 0) {
+        return true;
+    }
+    op->question = kv_arena_alloc(&command->request.batch->arena, sizeof *op->question);
+    if (op->question) {
+        *op->question = (struct kv_op_question){.bytes = call->question,
+                                                .needs_one = call->has_asked_for_place};
+    }
+    return op->question != NULL;
+}
+
 /* Sends the call's request on its way. */
 static int ask(struct resp_conn *resp, struct kv_error *ret_error)
 {
@@ -111,7 +129,7 @@ static int ask(struct resp_conn *resp, struct kv_error *ret_error)
         return status;
     }
     command = kv_resp_command(dialog->batch, dialog->call);
-    if (command) {
+    if (command && add_question(command, dialog->call)) {
         command->keeps_code = true;
         kv_pipeline_queue(&resp->conn, command, dialog->place);
     } else {
@@ -126,8 +144,15 @@ static int finish(struct resp_conn *resp)
     const struct kv_slice answer = kv_buf_slice(&dialog->answer);
     int status;
 
-    kv_redis_tally_add(
-        resp->tally, dialog->call, answer, resp->conn.thread->now_ns - dialog->began_ns);
+    if (dialog->call->is_partial) {
+        /* The command itself comes now, with a place of its own. */
+        dialog->call->is_partial = false;
+        dialog->call->step = NULL;
+        kv_resp_pause(resp, &(struct resp_paused){dialog->call, dialog->batch, dialog->words});
+    } else {
+        kv_redis_tally_add(
+            resp->tally, dialog->call, answer, resp->conn.thread->now_ns - dialog->began_ns);
+    }
     status = kv_pipeline_end_place(
         &resp->conn, dialog->place, dialog->call->is_silent ? kv_slice_of(NULL, 0) : answer);
     kv_resp_dialog_forget(resp);
@@ -158,17 +183,21 @@ static void go_on(struct resp_conn *resp)
 int kv_resp_dialog_begin(struct resp_conn *resp,
                          struct kv_net_batch *batch,
                          struct kv_redis_call *call,
-                         struct kv_slice bytes)
+                         const struct kv_redis_words *words)
 {
     uint64_t place;
     const int status = kv_pipeline_open_place(&resp->conn, &place);
 
     resp->dialog = (struct resp_dialog){.call = call,
                                         .batch = batch,
-                                        .secret = call->is_secret ? bytes : kv_slice_of(NULL, 0),
+                                        .words = *words,
+                                        .is_secret = call->is_secret,
                                         .place = place,
                                         .began_ns = resp->conn.thread->now_ns};
     kv_buf_init(&resp->dialog.answer, KV_CONNECTION_OUT_BYTES_MAX);
     kv_pipeline_hold_batch(batch);
+    if (call->question.size > 0) {
+        kv_resp_conclude(resp, call, words);
+    }
     return status ? status : advance(resp);
 }

@@ -2,6 +2,8 @@
 #include "server/api/redis/resp_conn.h"
 
 #include "common/fiber.h"
+#include "common/format.h"
+#include "proto/redis/peers.h"
 #include "proto/redis/shards.h"
 #include "server/config/config.h"
 #include "server/machine/script/stored.h"
@@ -216,8 +218,11 @@ read_socket_address(const struct sockaddr_storage *address, char *host, size_t s
         *port = ntohs(ip6->sin6_port);
         return uv_ip6_name(ip6, host, size) == 0;
     }
+    if (address->ss_family != AF_INET) {
+        return false;
+    }
     *port = ntohs(ip4->sin_port);
-    return address->ss_family == AF_INET && uv_ip4_name(ip4, host, size) == 0;
+    return uv_ip4_name(ip4, host, size) == 0;
 }
 
 void kv_resp_note_address(struct resp_conn *resp)
@@ -225,7 +230,7 @@ void kv_resp_note_address(struct resp_conn *resp)
     struct kv_redis_client *client = &resp->client;
     struct sockaddr_storage address = {0};
     int size = sizeof address;
-    char host[INET6_ADDRSTRLEN] = "?";
+    char host[KV_REDIS_ADDRESS_BYTES - sizeof "[]:65535"] = "?";
     int port = 0, fd = -1;
 
     (void)uv_fileno((const uv_handle_t *)&resp->conn.tcp, &fd);
@@ -234,6 +239,11 @@ void kv_resp_note_address(struct resp_conn *resp)
         (void)read_socket_address(&address, host, sizeof host, &port);
     }
     client->host->lock(client->host->arg);
+    if (kv_conn_is_unix(&resp->conn)) {
+        /* Redis shows the path for both ends. */
+        kv_format(host, sizeof host, "%s", resp->conn.thread->server->socket_path);
+        kv_format(client->local_host, sizeof client->local_host, "%s", host);
+    }
     snprintf(client->address,
              sizeof client->address,
              strchr(host, ':') ? "[%s]:%d" : "%s:%d",
@@ -297,6 +307,7 @@ static void open_host(struct kv_server *server)
                                    .usage = usage_of,
                                    .check_setting = check_setting,
                                    .is_overfull = is_overfull,
+                                   .has_peers = true,
                                    .tracked_keys_max = TRACKED_KEYS_DEFAULT,
                                    .cluster_name = server->options.config->cluster,
                                    .process_id = (uint32_t)getpid()};
@@ -325,6 +336,11 @@ static void core_turn(struct kv_server *server)
     }
 }
 
+static int answer_peer(struct kv_server *server, struct kv_slice question, struct kv_buf *answer)
+{
+    return kv_redis_answer_peer(&kv_resp_server_of(server)->host, question, answer);
+}
+
 static void close_host(struct kv_server *server)
 {
     for (unsigned i = 0; i < server->n_threads; i++) {
@@ -337,13 +353,19 @@ static void close_host(struct kv_server *server)
 
 static bool is_on(const struct kv_config *config)
 {
-    return config->listen_redis[0] != '\0';
+    return config->listen_redis[0] != '\0' || config->redis_socket[0] != '\0';
 }
 
 static const char *address_of(const struct kv_config *config, bool *ret_is_optional)
 {
-    *ret_is_optional = kv_config_may_lack_redis(config);
+    *ret_is_optional = kv_config_may_lack_redis(config) && !config->listen_sentinel[0];
     return config->listen_redis;
+}
+
+static const char *socket_of(const struct kv_config *config, unsigned *ret_mode)
+{
+    *ret_mode = config->redis_socket_mode;
+    return config->redis_socket;
 }
 
 const struct kv_api kv_api_redis = {
@@ -351,10 +373,31 @@ const struct kv_api kv_api_redis = {
     .is_on = is_on,
     .protocol = &kv_protocol_redis,
     .listen = address_of,
+    .socket = socket_of,
     .server_bytes = sizeof(struct kv_resp_server),
     .thread_bytes = sizeof(struct kv_resp_thread),
     .open = open_host,
     .close = close_host,
     .core_turn = core_turn,
+    .question = answer_peer,
     .turn = kv_resp_take_mail,
+};
+
+static bool has_sentinel(const struct kv_config *config)
+{
+    return config->listen_sentinel[0] != '\0';
+}
+
+static const char *sentinel_address_of(const struct kv_config *config, bool *ret_is_optional)
+{
+    *ret_is_optional = false;
+    return config->listen_sentinel;
+}
+
+const struct kv_api kv_api_sentinel = {
+    .name = "sentinel",
+    .is_on = has_sentinel,
+    .is_unlisted = true,
+    .protocol = &kv_protocol_sentinel,
+    .listen = sentinel_address_of,
 };

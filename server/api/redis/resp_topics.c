@@ -1,6 +1,6 @@
 /* Subscriptions of redis clients: each channel or pattern is an op of the node
  * (node/subscriptions/push.h). Its first item says that later messages will come, and only then is
- * the client answered. */
+ * the client answered. UNSUBSCRIBE is answered when the op has ended. */
 #include "proto/bytes.h"
 #include "proto/redis/glob.h"
 #include "proto/redis/shards.h"
@@ -18,10 +18,12 @@
 struct resp_topic {
     struct kv_name name;           /* first; in resp->topics until UNSUBSCRIBE; scope: its kind */
     struct kv_redis_topic *shared; /* NULL: UNSUBSCRIBE has come */
+    struct kv_dlink link;          /* in resp->of_kind */
     struct kv_net_request *request;
-    uint64_t place; /* of the answer to SUBSCRIBE */
-    size_t count;   /* in that answer */
-    bool is_alone;  /* its command has no other name */
+    uint64_t place, end_place; /* of the answers to SUBSCRIBE and UNSUBSCRIBE */
+    uint32_t count, end_count; /* in these answers */
+    bool has_end_place;
+    bool is_alone; /* its command has no other name */
     bool is_answered;
     bool is_refused; /* with an error in place of that answer */
     uint8_t text[];
@@ -56,7 +58,7 @@ void kv_resp_push_after(struct resp_conn *resp, uint64_t place)
 /* Tells whether a push would precede its cause, or follow a command that has not gone. */
 static bool would_wait(const struct resp_conn *resp)
 {
-    return resp->sync || awaits_cause(resp) ||
+    return resp->sync || awaits_cause(resp) || kv_resp_holds_messages(resp) ||
            (kv_pipeline_holds_answers(&resp->conn) && kv_pipeline_has_queued(&resp->conn));
 }
 
@@ -206,15 +208,23 @@ static int answer_error(struct resp_conn *resp, uint64_t place, int status, cons
     return end_place(resp, place, &bytes, out.status);
 }
 
+static void note_answered(struct resp_conn *resp, struct resp_topic *topic, bool is_refused)
+{
+    topic->is_answered = true;
+    topic->is_refused = is_refused;
+    resp->n_changes--;
+}
+
 static void confirm(struct resp_conn *resp, struct resp_topic *topic)
 {
     if (!topic->is_answered) {
-        topic->is_answered = true;
+        note_answered(resp, topic, false);
         (void)answer_change(resp,
                             topic->place,
                             kinds[topic->name.scope].subscribe,
                             &topic->name.text,
                             topic->count);
+        kv_resp_push_early(resp);
     }
 }
 
@@ -227,7 +237,7 @@ find(struct resp_conn *resp, enum kv_redis_topic_kind kind, struct kv_slice name
 }
 
 /* Answers count the shards apart from channels and patterns. */
-static size_t count_of(const struct resp_conn *resp, enum kv_redis_topic_kind kind)
+static uint32_t count_of(const struct resp_conn *resp, enum kv_redis_topic_kind kind)
 {
     const uint32_t n_shards = resp->client.n_of_kind[KV_REDIS_SHARD];
 
@@ -252,6 +262,7 @@ add_topic(struct resp_conn *resp, enum kv_redis_topic_kind kind, struct kv_slice
         free(topic);
         return NULL;
     }
+    kv_dlist_append(&resp->of_kind[kind], &topic->link);
     resp->client.n_topics++;
     resp->client.n_of_kind[kind]++;
     topic->count = count_of(resp, kind);
@@ -335,19 +346,18 @@ static int submit(struct resp_conn *resp,
     return status;
 }
 
-/* The topic is freed when its op has ended. */
-static void leave(struct resp_conn *resp, struct resp_topic *topic)
+/* The topic is freed when its op has ended. Returns whether that end is on its way. */
+static bool leave(struct resp_conn *resp, struct resp_topic *topic)
 {
     struct kv_error error;
 
     resp->client.n_topics--;
     resp->client.n_of_kind[topic->name.scope]--;
     kv_names_remove(&resp->topics, &topic->name);
+    kv_dlist_remove(&resp->of_kind[topic->name.scope], &topic->link);
     kv_redis_topic_remove(resp->client.host, topic->shared);
     topic->shared = NULL;
-    if (topic->request) {
-        (void)!kv_net_request_tell(topic->request, KV_ITEM_CANCEL, 0, &error);
-    }
+    return topic->request && kv_net_request_tell(topic->request, KV_ITEM_CANCEL, 0, &error) == 0;
 }
 
 static void note_leader(struct resp_conn *resp)
@@ -423,9 +433,10 @@ static int subscribe(struct resp_conn *resp,
         }
     }
     if (submit(resp, batch, topic, &error) == 0) {
+        resp->n_changes++;
         return 0;
     }
-    leave(resp, topic);
+    (void)leave(resp, topic);
     free(topic);
     return answer_error(resp, place, error.status, error.message);
 }
@@ -441,26 +452,37 @@ unsubscribe(struct resp_conn *resp, enum kv_redis_topic_kind kind, const struct 
     if (status != 0) {
         return status;
     }
-    if (topic) {
-        leave(resp, topic);
+    if (topic && leave(resp, topic)) {
+        topic->has_end_place = true;
+        topic->end_place = place;
+        topic->end_count = count_of(resp, kind);
+        resp->n_changes++;
+        return 0;
     }
     return answer_change(resp, place, kinds[kind].unsubscribe, name, count_of(resp, kind));
 }
 
-static int unsubscribe_all(struct resp_conn *resp, enum kv_redis_topic_kind kind)
+static struct resp_topic *oldest(const struct resp_conn *resp, enum kv_redis_topic_kind kind)
 {
-    const struct kv_name *name = kv_names_next(&resp->topics, NULL);
+    return KV_DLIST_FIRST(&resp->of_kind[kind], struct resp_topic, link);
+}
+
+/* call->options: an earlier turn has done a part. */
+static int
+unsubscribe_all(struct resp_conn *resp, struct kv_net_batch *batch, struct kv_redis_call *call)
+{
+    const enum kv_redis_topic_kind kind = kv_redis_topic_kind_of(call->command);
     int status = 0;
 
-    if (resp->client.n_of_kind[kind] == 0) {
+    if (!oldest(resp, kind) && call->options == 0) {
         return unsubscribe(resp, kind, NULL);
     }
-    /* A failure closes the connection, which leaves all topics. */
-    while (name && status == 0) {
-        const struct kv_name *next = kv_names_next(&resp->topics, name);
-
-        status = name->scope == kind ? unsubscribe(resp, kind, &name->text) : 0;
-        name = next;
+    call->options = 1;
+    for (size_t n = 0; n < KV_REDIS_TURN_TOPICS && oldest(resp, kind) && status == 0; n++) {
+        status = unsubscribe(resp, kind, &oldest(resp, kind)->name.text);
+    }
+    if (status == 0 && oldest(resp, kind)) {
+        kv_resp_pause(resp, &(struct resp_paused){.call = call, .batch = batch});
     }
     return status;
 }
@@ -488,14 +510,14 @@ int kv_resp_change_topics(struct resp_conn *resp,
     int status = 0;
 
     resp->paused.call = NULL;
-    if (call->topics == KV_REDIS_UNSUBSCRIBES && call->n_words == 1) {
-        return unsubscribe_all(resp, kind);
-    }
     if (call->topics == KV_REDIS_SUBSCRIBES && call->options == 0) {
         note_trial(resp, call);
     }
     /* The batch, in which the words lie, may be sent meanwhile. */
     kv_pipeline_hold_batch(batch);
+    if (call->topics == KV_REDIS_UNSUBSCRIBES && call->n_words == 1) {
+        status = unsubscribe_all(resp, batch, call);
+    }
     while (call->options + 1 < call->n_words && status == 0) {
         if (n++ == KV_REDIS_TURN_TOPICS || pattern_bytes >= KV_REDIS_TURN_PATTERN_BYTES) {
             kv_resp_pause(resp, &(struct resp_paused){.call = call, .batch = batch});
@@ -522,7 +544,7 @@ static void take_moved(struct resp_conn *resp, struct resp_topic *topic, const K
         struct kv_buf bytes;
         struct kv_redis_out out = {.to = &bytes, .protocol = resp->client.protocol};
 
-        topic->is_answered = topic->is_refused = true;
+        note_answered(resp, topic, true);
         kv_buf_init(&bytes, KV_REQUEST_BYTES_MAX);
         kv_redis_write_redirect(resp->client.host, hint, topic->name.text, &out);
         (void)end_place(resp, topic->place, &bytes, out.status);
@@ -530,7 +552,7 @@ static void take_moved(struct resp_conn *resp, struct resp_topic *topic, const K
         struct resp_push push = kv_resp_push_begin(resp);
 
         topic->request = NULL; /* it needs no cancel */
-        leave(resp, topic);
+        (void)leave(resp, topic);
         write_change(&push.out,
                      kinds[KV_REDIS_SHARD].unsubscribe,
                      &topic->name.text,
@@ -547,7 +569,7 @@ static void take_end(struct resp_conn *resp, struct resp_topic *topic, struct kv
     const bool lacks_right = status == KV_PERMISSION || status == KV_UNAUTHENTICATED;
 
     if (!topic->is_answered && (lacks_right || status == KV_BUSY)) {
-        topic->is_answered = topic->is_refused = true;
+        note_answered(resp, topic, true);
         (void)answer_error(resp, topic->place, status, item->message);
     } else if (topic->shared && lacks_right && kv_pipeline_is_idle(&resp->conn)) {
         struct kv_redis_out out = {.to = &resp->conn.out.small, .protocol = resp->client.protocol};
@@ -580,6 +602,9 @@ void kv_resp_topic_item(struct resp_conn *resp, struct kv_net_answer *answer, st
     } else if (push.kind == KV_PUSH_BEGUN) {
         confirm(resp, topic);
     } else if (topic->shared) {
+        if (!topic->is_answered && topic->place >= resp->held_until) {
+            resp->held_until = topic->place + 1;
+        }
         push_message(resp, topic, answer->shared);
     }
 }
@@ -591,7 +616,7 @@ void kv_resp_topic_done(struct resp_conn *resp, const struct kv_net_request *req
 
     topic->request = NULL;
     if (is_wanted) {
-        leave(resp, topic);
+        (void)leave(resp, topic);
     }
     /* After a refusal the connection goes on. */
     if (kv_conn_is_open(&resp->conn) && is_wanted && !topic->is_refused) {
@@ -600,17 +625,22 @@ void kv_resp_topic_done(struct resp_conn *resp, const struct kv_net_request *req
     } else if (kv_conn_is_open(&resp->conn)) {
         confirm(resp, topic);
     }
+    resp->n_changes -= (size_t)topic->has_end_place + !topic->is_answered;
+    if (topic->has_end_place && kv_conn_is_open(&resp->conn)) {
+        (void)answer_change(resp,
+                            topic->end_place,
+                            kinds[topic->name.scope].unsubscribe,
+                            &topic->name.text,
+                            topic->end_count);
+    }
     free(topic);
 }
 
 void kv_resp_leave_topics(struct resp_conn *resp)
 {
-    struct kv_name *name = kv_names_next(&resp->topics, NULL);
-
-    while (name) {
-        struct kv_name *next = kv_names_next(&resp->topics, name);
-
-        leave(resp, (struct resp_topic *)name);
-        name = next;
+    for (enum kv_redis_topic_kind kind = 0; kind < KV_REDIS_KINDS; kind++) {
+        while (oldest(resp, kind)) {
+            (void)leave(resp, oldest(resp, kind));
+        }
     }
 }

@@ -311,7 +311,7 @@ static void test_pack(void **state)
         packed = kv_redis_pack(request, &rig->arena);
         assert_int_equal(packed.size, size);
         assert_memory_equal(packed.data, expected, size);
-        packed = kv_redis_pack_rest(request, kv_redis_pack_command(request, &rig->arena));
+        packed = kv_redis_pack_rest(request, kv_redis_pack_command(request, false, &rig->arena));
         assert_int_equal(packed.size, size);
         assert_memory_equal(packed.data, expected, size);
     }

@@ -1,5 +1,6 @@
 /* What clients of redis share: cursors, slow commands, the list of clients; and patterns. */
 #include "proto/redis/glob.h"
+#include "proto/redis/peers.h"
 #include "proto/redis/redis.h"
 #include "tests/support/c/net/redis_host.h"
 #include "tests/support/c/rnd.h"
@@ -52,12 +53,65 @@ static void test_places(void **state)
     assert_place(host, first - 1, NULL);
     /* Of another start of the process. */
     assert_place(host, first ^ 1ULL << 50, NULL);
-    /* The oldest goes when there are too many. */
-    for (unsigned i = 0; i < KV_REDIS_PLACES_MAX - 1; i++) {
-        assert_true(kv_redis_keep_place(host, 0, kv_slice_str("c")) > 0);
+    assert_int_equal(kv_redis_keep_place(host, 0, kv_slice_str("a")), first);
+    assert_int_not_equal(kv_redis_keep_place(host, 1, kv_slice_str("a")), first);
+}
+
+static void keep_places(struct kv_redis_host *host, unsigned from, unsigned n, bool continues)
+{
+    for (unsigned i = from; i < from + n; i++) {
+        char text[16];
+        const uint64_t number = kv_redis_keep_place(
+            host, 0, kv_slice_of(text, (size_t)snprintf(text, sizeof text, "%u", i)));
+
+        assert_true(number > 0);
+        if (continues) {
+            assert_place(host, number, text);
+        }
     }
-    assert_place(host, first, NULL);
-    assert_place(host, second, "b");
+}
+
+static void test_places_of_open_walks_go_last(void **state)
+{
+    struct kv_redis_host *host = *state;
+    const uint64_t shared = kv_redis_keep_place(host, 0, kv_slice_str("two walks"));
+    const uint64_t continued = kv_redis_keep_place(host, 0, kv_slice_str("one walk"));
+    const uint64_t open = kv_redis_keep_place(host, 0, kv_slice_str("open"));
+
+    assert_int_equal(kv_redis_keep_place(host, 0, kv_slice_str("two walks")), shared);
+    assert_place(host, shared, "two walks");
+    assert_place(host, continued, "one walk");
+    keep_places(host, 0, 2 * KV_REDIS_PLACES_MAX, true);
+    assert_place(host, continued, NULL);
+    assert_place(host, shared, "two walks");
+    keep_places(host, 2 * KV_REDIS_PLACES_MAX, KV_REDIS_PLACES_MAX, false);
+    assert_place(host, open, NULL);
+}
+
+static int answer(struct kv_redis_host *host, struct kv_slice question, size_t *ret_size)
+{
+    struct kv_buf to;
+    int status;
+
+    kv_buf_init(&to, 100);
+    status = kv_redis_answer_peer(host, question, &to);
+    *ret_size = to.size;
+    kv_buf_deinit(&to);
+    return status;
+}
+
+static void test_malformed_questions(void **state)
+{
+    static const char list[] = "C\6\0\0\0client\4\0\0\0list\4\0\0\0type\6\0\0\0pubsub";
+    size_t size;
+
+    assert_int_equal(answer(*state, kv_slice_of(list, sizeof list - 1), &size), 0);
+    for (size_t cut = 1; cut < sizeof list - 1; cut++) {
+        assert_int_equal(answer(*state, kv_slice_of(list, cut), &size), cut == 19 ? 0 : KV_INVALID);
+    }
+    assert_int_equal(answer(*state, kv_slice_str("P123"), &size), 0);
+    assert_int_equal(answer(*state, kv_slice_str("a later kind"), &size), 0);
+    assert_int_equal(size, 0);
 }
 
 static void test_places_have_a_size(void **state)
@@ -67,9 +121,10 @@ static void test_places_have_a_size(void **state)
     const uint64_t first = kv_redis_keep_place(host, 0, kv_slice_str("a"));
 
     for (int i = 0; i < 3; i++) {
+        large[0] = (uint8_t)i;
         assert_true(kv_redis_keep_place(host, 0, kv_slice_of(large, KV_REDIS_PLACE_BYTES_MAX / 2)) >
                     0);
-        assert_true(host->place_bytes <= KV_REDIS_PLACE_BYTES_MAX);
+        assert_true(host->places.bytes <= KV_REDIS_PLACE_BYTES_MAX);
     }
     assert_place(host, first, NULL);
     free(large);
@@ -167,6 +222,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_places, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_places_of_open_walks_go_last, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_malformed_questions, setup, teardown),
         cmocka_unit_test_setup_teardown(test_places_have_a_size, setup, teardown),
         cmocka_unit_test_setup_teardown(test_slow_commands, setup, teardown),
         cmocka_unit_test(test_glob),

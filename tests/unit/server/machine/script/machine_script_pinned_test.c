@@ -13,7 +13,7 @@ static const struct digests {
 } versions[] = {
     {10, 0xf2e9ed51e69a1604, 0x298e40629cd07a1f, 0xe78af2157d442644},
     {11, 0x98a0bae6f0f48215, 0xd9bee7d151903e82, 0x6af9ffbc3f5225c0},
-    {12, 0x98a0bae6f0f48215, 0xf53d7324cccf1fa6, 0x6be0e83150bdef43},
+    {12, 0x98a0bae6f0f48215, 0x44d0a88107c8159b, 0x6be0e83150bdef43},
 };
 static const struct digests *pinned;
 
@@ -218,6 +218,19 @@ static const char calls_since_11[] =
     "cl.throttle t 1 1 1; bitop one t k k; msetex 1 t v ex 9; wait 1 0; "
     "set k a ifne b; delex k ifne a; delifeq k a";
 
+static const char calls_since_12[] =
+    "pubsub channels; pubsub channels c*; pubsub numsub c d; pubsub numpat; pubsub shardchannels; "
+    "pubsub shardnumsub c; publish c m; publish d m; spublish c m";
+
+static void count_subscribers(struct pinning *pinning)
+{
+    Kv__Request *report = request_of("subscribers_set { node_id: 1 stamp: 1 rows { name: 'c' "
+                                     "count: 2 } rows { kind: 1 name: '?' count: 3 } }");
+
+    assert_int_equal(send_as(&pinning->rig, ADMIN, report), KV__CODE__OK);
+    assert_true(run(pinning, RUN_ALL "return run('%s')", calls_since_12));
+}
+
 static void calls_never_change(void **state)
 {
     struct pinning *pinning = *state;
@@ -238,13 +251,19 @@ static void calls_never_change(void **state)
     callable = &pinning->rig.rig.machine->engine->callable;
     for (size_t row = 0; (command = kv_redis_command_at(row)); row++) {
         if (kv_redis_rows_have(callable, command) && !is_called(command->name) &&
-            strcmp(command->name, "swapdb") != 0 &&
+            strcmp(command->name, "swapdb") != 0 && command->called_since != 12 &&
             !(command->since == 11 && strstr(calls_since_11, command->name))) {
             fail_msg("scripts can call %s: this needs a new machine version, and a call here",
                      command->name);
         }
     }
+    if (pinned->version >= 12) {
+        count_subscribers(pinning);
+    }
     expect_digest(pinning, pinned->calls);
+    assert_true(run(pinning,
+                    "assert((type(redis.pcall('pubsub', 'numpat')) == 'number') == %s)",
+                    pinned->version >= 12 ? "true" : "false"));
     assert_true(run(pinning,
                     "local r = redis.pcall('swapdb', 1, 2) assert((r.ok or r.err):find('%s'))",
                     pinned->version >= 11 ? "OK" : "not allowed from script"));
