@@ -119,6 +119,13 @@ static bool asks_for_databases(const struct kv_redis_call *call)
            kv_redis_is(call, 2, "databases");
 }
 
+/* A Redis Sentinel has its own users, so rules such as -@admin do not hide the master there. */
+static bool asks_a_sentinel(const struct kv_redis_call *call)
+{
+    return call->client->is_of_sentinel && call->command->needs == KV_REDIS_NEEDS_LOGIN &&
+           kv_redis_is(call, 0, "sentinel");
+}
+
 bool kv_redis_admit(struct kv_redis_call *call)
 {
     struct kv_redis_client *client = call->client;
@@ -129,7 +136,7 @@ bool kv_redis_admit(struct kv_redis_call *call)
         return false;
     }
     if (!kv_redis_rows_have(&client->denied, call->command) ||
-        (!client->is_stranger && asks_for_databases(call))) {
+        (!client->is_stranger && (asks_for_databases(call) || asks_a_sentinel(call)))) {
         return true;
     }
     if (!client->is_stranger) {
