@@ -1,0 +1,143 @@
+"""The Sentinel port, and the answers by which StackExchange.Redis chooses its server.
+
+The handshakes are those of its version 3.1.31."""
+
+from contextlib import ExitStack
+
+import pytest
+
+from kvcluster import HOST, WITH_REDIS, Cluster, kv, wait_until
+from resp import Resp, ask, decode, say
+
+pytestmark = pytest.mark.cluster(options=[WITH_REDIS, f"--sentinel-listen={HOST}:0"])
+OK = b"+OK\r\n"
+AT_SENTINEL = ["SENTINEL MASTERS", "INFO replication", "INFO server", "PING"]
+AT_SERVER = [
+    "CLIENT SETNAME host(SE.Redis-v3.1.31)", "CLIENT SETINFO lib-name SE.Redis",
+    "CLIENT SETINFO lib-ver 3.1.31", "CLIENT ID", "CONFIG GET replica-read-only",
+    "CONFIG GET databases", "SENTINEL MASTERS", "INFO replication", "INFO server",
+    "CLUSTER NODES", "GET __Booksleeve_TieBreak", "ECHO tracer"]
+FIND_MASTER = "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster"
+
+
+@pytest.fixture
+def connect():
+    with ExitStack() as stack:
+        yield lambda node, port: stack.enter_context(Resp((HOST, node.ports[port])))
+
+
+@pytest.fixture
+def with_users(node, connect):
+    """Turns users on. The user app has no role, and no command of the category admin."""
+    def administer(**request):
+        assert node.admin().call(**request).code == kv.OK
+
+    administer(user_set=kv.UserSet(name="root", password=b"pw", add_roles=["root"]))
+    administer(auth_set=kv.AuthSet(mode=kv.AUTH_ON))
+    root = connect(node, "redis")
+    assert say(root, "AUTH root pw") == OK
+    assert say(root, "ACL SETUSER app on >pw ~* &* +@all -@admin") == OK
+    yield
+    administer(auth_set=kv.AuthSet(mode=kv.AUTH_OFF))
+
+
+def shake_hands(client, lines):
+    """Returns the answer to each line of one pipeline."""
+    return dict(zip(lines, ask(client, [line.split() for line in lines])))
+
+
+def refused(answers):
+    return {line for line, answer in answers.items() if answer.startswith(b"-")}
+
+
+def address_of(node):
+    return [HOST.encode(), b"%d" % node.ports["redis"]]
+
+
+@pytest.mark.parametrize("protocol", [2, 3])
+def test_each_node_is_a_sentinel_that_names_the_leader(cluster, connect, protocol):
+    for node in cluster.nodes.values():
+        client = connect(node, "sentinel")
+        assert b"mode\r\n$8\r\nsentinel\r\n" in client.call("HELLO", protocol)
+        answers = shake_hands(client, AT_SENTINEL)
+        assert not refused(answers)
+        assert b"redis_mode:sentinel" in answers["INFO server"].split()
+        assert b"role:" not in answers["INFO replication"]
+        assert decode(say(client, "ROLE")) == [b"sentinel", [b"mymaster", b"test"]]
+        wait_until(lambda: decode(say(client, FIND_MASTER)) == address_of(cluster.leader()),
+                   "the node names the leader")
+        # The client would take a listed Redis port for a Sentinel.
+        assert say(client, "SENTINEL SENTINELS mymaster") == b"*0\r\n"
+
+
+@pytest.mark.parametrize("protocol", [2, 3])
+def test_the_leader_is_a_standalone_master(node, connect, protocol):
+    client = connect(node, "redis")
+    hello = client.call("HELLO", protocol).split()
+    assert b"standalone" in hello and b"master" in hello
+    answers = shake_hands(client, AT_SERVER)
+    assert not refused(answers)
+    assert answers["CONFIG GET databases"].endswith(b"databases\r\n$2\r\n16\r\n")
+    assert b"redis_mode:standalone" in answers["INFO server"].split()
+    assert b"role:master" in answers["INFO replication"].split()
+    assert say(client, "ROLE").startswith(b"*3\r\n$6\r\nmaster\r\n")
+
+
+@pytest.mark.parametrize("line", [
+    "SET refused 1", "GET refused", "PUBLISH +switch-master x",
+    "EVAL redis.call('SET','refused',1) 0", "FLUSHALL", "KEYS *"])
+def test_the_sentinel_port_refuses_data_commands(node, connect, line):
+    client = connect(node, "sentinel")
+    answer = say(client, line)
+    assert answer.startswith(b"-ERR unknown command") and b"redis-listen" in answer
+    assert say(client, "PING") == b"+PONG\r\n"
+    assert say(connect(node, "redis"), "EXISTS refused") == b":0\r\n"
+
+
+def test_a_user_without_admin_finds_the_master(node, connect, with_users):
+    client = connect(node, "sentinel")
+    assert say(client, FIND_MASTER).startswith(b"-NOAUTH")
+    assert not refused(shake_hands(client, [
+        "AUTH app pw", "HELLO 2", *AT_SENTINEL, "SENTINEL REPLICAS mymaster",
+        "SENTINEL SENTINELS mymaster"]))
+    assert decode(say(client, FIND_MASTER)) == address_of(node)
+    for line in "FAILOVER", "CLIENT LIST", "CONFIG GET maxmemory":
+        assert say(client, line).startswith(b"-NOPERM")
+    assert decode(say(client, "SUBSCRIBE +switch-master"))[0] == b"subscribe"
+
+
+def test_a_user_without_admin_learns_that_this_is_no_redis_cluster(node, connect, with_users):
+    client = connect(node, "redis")
+    assert say(client, "CONFIG GET databases").startswith(b"-NOAUTH")
+    answers = shake_hands(client, ["AUTH app pw", "HELLO 2", *AT_SERVER])
+    assert refused(answers) == {"CONFIG GET replica-read-only", "SENTINEL MASTERS"}
+    assert decode(answers["CONFIG GET databases"]) == [b"databases", b"16"]
+    for line in "CONFIG GET databases maxmemory", "CONFIG GET data*", FIND_MASTER:
+        assert say(client, line).startswith(b"-NOPERM")
+
+
+@pytest.mark.parametrize("protocol", [2, 3])
+def test_a_killed_leader_is_followed_by_switch_master(cluster, connect, protocol):
+    former, followers = cluster.leader(), cluster.followers()
+    subscribers = [connect(node, "sentinel") for node in followers]
+    for subscriber in subscribers:
+        wait_until(lambda: decode(say(subscriber, FIND_MASTER)) == address_of(former),
+                   "the node names the leader")
+        subscriber.call("HELLO", protocol)
+        assert b"subscribe" in say(subscriber, "SUBSCRIBE +switch-master").split()
+    former.kill()
+    leader = cluster.leader()
+    for node, subscriber in zip(followers, subscribers):
+        message = subscriber.read()
+        assert message[:1] == (b">" if protocol == 3 else b"*")
+        kind, channel, text = decode(message)
+        assert (kind, channel) == (b"message", b"+switch-master")
+        assert text.split() == [b"mymaster", *address_of(former), *address_of(leader)]
+        # The client ignores the new address of the message, and asks again.
+        assert decode(say(connect(node, "sentinel"), FIND_MASTER)) == address_of(leader)
+
+
+def test_without_the_option_there_is_no_sentinel_port(tmp_path):
+    with Cluster(tmp_path, 1, [WITH_REDIS]) as cluster:
+        ports = cluster.leader().ports
+        assert "redis" in ports and "sentinel" not in ports
