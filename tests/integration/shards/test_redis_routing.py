@@ -263,6 +263,28 @@ def test_all_nodes_describe_the_same_cluster(cluster, one, two, move):
     assert b"kvctl shard" in say(one, "cluster setslot 1 stable")
 
 
+def test_the_followers_of_a_shard_are_replicas(tmp_path):
+    def roles(node):
+        with node.redis() as client:
+            info = dict(re.findall(rb"(\w+):(\S+)", say(client, "info replication")))
+            hello, role = decode(say(client, "hello")), decode(say(client, "role"))
+        if role[0] == b"master":
+            return [info[b"role"], hello[hello.index(b"role") + 1]]
+        return [info[b"role"], hello[hello.index(b"role") + 1], *role[:4],
+                *(info.get(b"master_" + name) for name in (b"host", b"port", b"link_status"))]
+
+    def all_follow(leader):
+        host, port = leader.redis_address.encode().split(b":")
+        replica = [b"slave", b"replica", b"slave", host, int(port), b"connected", host, port, b"up"]
+        return all(roles(node) == ([b"master", b"master"] if node is leader else replica)
+                   for node in shards[1].nodes.values() if node.is_running())
+
+    with Shards(tmp_path, 1, nodes=3) as shards:
+        wait_until(lambda: all_follow(shards[1].leader()), "the followers are replicas")
+        shards[1].leader().kill()
+        wait_until(lambda: all_follow(shards[1].leader()), "the roles follow the election")
+
+
 def test_redirects_follow_the_hints(cluster, one, request):
     def tell(*members, owners=cluster.owners()):
         state, other = cluster[1].state(), cluster[2].state().self
