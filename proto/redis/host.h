@@ -143,6 +143,7 @@ struct kv_redis_host {
     uint64_t (*keep_place)(void *arg, struct kv_slice place);
     bool (*find_place)(void *arg, uint64_t number, struct kv_buf *to);
     bool has_peers;           /* the port takes calls with a question (peers.h) */
+    bool has_sentinel;        /* the node has a Sentinel port */
     const char *cluster_name; /* may be NULL */
     int port;
     uint32_t process_id;

@@ -65,16 +65,31 @@ static const struct kv_redis_node *node_at(const struct kv_redis_facts *facts, s
     return i == 0 ? master : &facts->others[i - 1] == master ? &facts->self : &facts->others[i - 1];
 }
 
+/* StackExchange.Redis spreads the commands of one caller over all masters that it has met, which
+ * loses their order. So with a Sentinel port it must see one master, and behind a load balancer no
+ * other address. */
+static bool spreads_commands(const struct kv_redis_client *client)
+{
+    return kv_slice_has_prefix(kv_slice_str(client->library), kv_slice_str("SE.Redis"));
+}
+
+static bool needs_one_master(const struct kv_redis_call *call)
+{
+    return kv_redis_is_sharded(call) ||
+           (call->host->has_sentinel && spreads_commands(call->client));
+}
+
 bool kv_redis_find_master(const struct kv_redis_call *call, struct kv_redis_node *ret_master)
 {
     struct kv_redis_facts facts;
 
-    if (!kv_redis_is_sharded(call) || call->client->is_of_sentinel) {
+    if (!needs_one_master(call) || call->client->is_of_sentinel) {
         return false;
     }
     look(call->client, &facts);
     *ret_master = *master_of(&facts);
-    return ret_master->id != facts.self.id;
+    /* A starting node knows no leader yet, and the client would keep it as a second master. */
+    return ret_master->id != facts.self.id || (facts.leader_id == 0 && !kv_redis_is_sharded(call));
 }
 
 /* As redis names its nodes: 40 digits. Node 0 is the shard. Two shards may have one cluster id. */
@@ -267,8 +282,8 @@ void kv_redis_translate_sentinel_masters(struct kv_redis_call *call)
     }
 }
 
-/* sentinels, replicas, slaves. The Sentinel port lists none: each node says that it is a master,
- * and StackExchange.Redis must know only one. */
+/* sentinels, replicas, slaves. The Sentinel port lists no sentinels: a node knows only the Redis
+ * ports of the others. */
 void kv_redis_translate_sentinel_others(struct kv_redis_call *call)
 {
     const bool of_sentinels = kv_redis_is(call, 1, "sentinels");
@@ -276,7 +291,7 @@ void kv_redis_translate_sentinel_others(struct kv_redis_call *call)
     char name[LINE_BYTES];
 
     look(call->client, &facts);
-    if (call->client->is_of_sentinel) {
+    if (call->client->is_of_sentinel && of_sentinels) {
         facts.n_others = 0;
     }
     kv_redis_write_array(call->out, facts.n_others);
@@ -432,6 +447,10 @@ static void answer_with(struct kv_redis_call *call,
     struct topology all = {0};
     struct kv_redis_shard shard;
 
+    if (call->client->is_wide && spreads_commands(call->client)) {
+        kv_redis_write_error(call->out, "ERR This instance has cluster support disabled");
+        return;
+    }
     look(call->client, &all.facts);
     if (kv_redis_is_sharded(call)) {
         all.map = call->host->hold_map(call->host->arg);

@@ -308,6 +308,7 @@ static void open_host(struct kv_server *server)
                                    .check_setting = check_setting,
                                    .is_overfull = is_overfull,
                                    .has_peers = true,
+                                   .has_sentinel = server->options.config->listen_sentinel[0],
                                    .tracked_keys_max = TRACKED_KEYS_DEFAULT,
                                    .cluster_name = server->options.config->cluster,
                                    .process_id = (uint32_t)getpid()};

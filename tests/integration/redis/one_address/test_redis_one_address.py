@@ -286,6 +286,14 @@ def test_a_silent_member_is_left_out_of_the_list_and_fails_a_kill(cluster, clien
     assert clients[2].read().startswith(b"-ERR a member of the cluster has not answered")
 
 
+def test_stackexchange_redis_learns_no_other_address(clients):
+    """It would spread its commands over the nodes, and lose their order."""
+    assert say(clients[0], "CLIENT SETINFO lib-name SE.Redis") == OK
+    for part in "NODES", "SLOTS":
+        assert clients[0].call("CLUSTER", part).startswith(b"-ERR This instance has cluster supp")
+        assert not clients[1].call("CLUSTER", part).startswith(b"-")
+
+
 def test_tracking_is_not_redirected_to_another_node(clients):
     other = value(clients[1], "CLIENT", "ID")
     assert say(clients[0], f"CLIENT TRACKING on REDIRECT {other}").startswith(

@@ -83,6 +83,19 @@ def test_the_leader_is_a_standalone_master(node, connect, protocol):
     assert say(client, "ROLE").startswith(b"*3\r\n$6\r\nmaster\r\n")
 
 
+def test_only_this_client_sees_followers_as_replicas(cluster, connect):
+    """With several masters it would spread its commands, and lose their order."""
+    for node in cluster.followers():
+        answers = shake_hands(connect(node, "redis"), AT_SERVER)
+        assert b"role:slave" in answers["INFO replication"].split()
+        assert b"role:master" in say(connect(node, "redis"), "INFO replication").split()
+    sentinel = connect(cluster.leader(), "sentinel")
+    ports = sorted(address_of(node)[1] for node in cluster.followers())
+    wait_until(lambda: ports == sorted(
+        fields[5] for fields in decode(say(sentinel, "SENTINEL REPLICAS mymaster"))),
+        "the followers are listed")
+
+
 @pytest.mark.parametrize("line", [
     "SET refused 1", "GET refused", "PUBLISH +switch-master x",
     "EVAL redis.call('SET','refused',1) 0", "FLUSHALL", "KEYS *"])
