@@ -22,7 +22,7 @@ enum {
     LONG_ELEMENT_BYTES = 1024,
     COMPARED_STEP_BYTES = 256,
     /* From this version on, each element that a call works on gives back a part of script-steps. So
-     * much of the store's bytes, or of those written, pay for one such element. */
+     * many bytes of the store pay for one such element. */
     REFUNDS_VERSION = 12,
     REFUND_PARTS = 20000,
     REFUND_BYTES = 16,
@@ -379,13 +379,14 @@ static void charge_long_elements(struct script *script, const Kv__Request *reque
     }
 }
 
-/* So a script can work through all data. A loop without calls gets nothing back, and one that reads
- * the same keys again and again soon gets no more. */
-static void refund(struct script *script, uint64_t work, uint64_t written_bytes)
+/* So a script can work through all data. A loop without calls gets nothing back, and one that works
+ * on the same keys again and again soon gets no more. */
+static void refund(struct script *script, uint64_t work)
 {
     const uint64_t steps = script->machine->settings.script_steps / REFUND_PARTS;
 
-    script->n_refunds_max += written_bytes / REFUND_BYTES;
+    script->n_refunds_max =
+        kv_max_u64(script->n_refunds_max, kv_machine_live_bytes(script->machine) / REFUND_BYTES);
     work = kv_min_u64(work, script->n_refunds_max - script->n_refunds);
     script->n_refunds += work;
     script->refunded_steps = kv_min_u64(script->refunded_steps + work * steps,
@@ -421,10 +422,7 @@ static int execute(void *arg, const Kv__Request *request, const Kv__Reply **ret_
         status = kv_run_alone(machine, request, call);
         kv_cover_end(&machine->store.cover);
         if (status == 0 && kv_machine_version(machine) >= REFUNDS_VERSION) {
-            refund(script,
-                   machine->store.work - work,
-                   call->reply.code == KV__CODE__OK ? machine->store.written_bytes - written_bytes
-                                                    : 0);
+            refund(script, machine->store.work - work);
         }
         charge_long_elements(script, request, machine->store.work - work);
     }

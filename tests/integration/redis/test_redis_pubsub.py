@@ -156,7 +156,7 @@ def test_too_much_matching_closes_only_subscribers_of_patterns(cluster: Cluster)
         name = b"x" * 65536
         plain.call("SUBSCRIBE", name)
         patterns.send(encode("PSUBSCRIBE", *(f"*{i}" + "?" * 200 for i in range(1025))))
-        assert b"1024 different patterns" in [patterns.read() for _ in range(1025)][-1]
+        assert [patterns.read() for _ in range(1025)][-1].endswith(b":1025\r\n")
         one.call("PUBLISH", name, "m")
         assert patterns.read() == b""
         assert decode(plain.read()) == [b"message", name, b"m"]

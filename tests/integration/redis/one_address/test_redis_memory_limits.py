@@ -83,6 +83,18 @@ def test_many_subscriptions_on_a_connection(cluster, client, verb, name, n):
             wait_until(lambda: publisher.call("EVAL", count, 0) == b":0\r\n", "all have gone")
 
 
+@pytest.mark.parametrize("verb, name, least, message", [
+    ("SUBSCRIBE", "c:#######", 16_384, b"watches and subscriptions"),
+    ("PSUBSCRIBE", "#######" + "?" * 200, 1024, b"no memory for more")])
+def test_a_small_node_refuses_further_subscriptions(tmp_path, verb, name, least, message):
+    with Cluster(tmp_path, nodes=1, options=[WITH_REDIS, "--memory-limit=256MiB"]) as cluster:
+        with cluster.leader().redis() as client:
+            client.send(repeat((verb, name), 2 * least))
+            answers = [client.read() for _ in range(2 * least)]
+            assert answers[least - 1].endswith(b":%d\r\n" % least) and message in answers[-1]
+            assert decode(say(client, "PING")) == [b"pong", b""]
+
+
 @pytest.mark.parametrize("command, answer", [(("SET", "key:#######", "a small value of 20 b"), OK),
                                              (("INCR", "key:#######"), b":1\r\n")])
 def test_a_transaction_of_half_a_million_commands(client, command, answer):
@@ -128,7 +140,7 @@ def test_a_script_deletes_a_million_keys(client):
     assert say(client, "DBSIZE") == b":0\r\n"
 
 
-@pytest.mark.parametrize("body", ["", "redis.call('GET', 'a')", "redis.pcall('LLEN', 'a')"])
+@pytest.mark.parametrize("body", ["", "redis.call('INCR', 'a')", "redis.pcall('LLEN', 'a')"])
 def test_an_endless_script_ends_by_its_steps(client, body):
     answer = client.call("EVAL", f"redis.call('SET', 'a', 1) while true do {body} end", 0)
     assert b"script-steps" in answer
