@@ -6,7 +6,8 @@ import subprocess
 from pathlib import Path
 
 from kvcluster import HOST, WITH_REDIS, Cluster, kv, wait_until
-from node_package import NPM_INSTALL, run
+from node_package import link_modules
+from redis_failovers import run_through_balancer
 from resp import Resp, decode
 
 PROGRAM = Path(__file__).with_name("socketio")
@@ -15,7 +16,7 @@ KILLS = 3
 
 def test_servers_at_different_nodes_chat_while_leaders_die(tmp_path):
     project = shutil.copytree(PROGRAM, tmp_path / "project")
-    run([*NPM_INSTALL, "--ignore-scripts"], project)
+    link_modules(PROGRAM, project)
     with Cluster(tmp_path, options=[WITH_REDIS]) as cluster:
         victim, homes = cluster.leader(), cluster.followers()
         first, second = (str(node.ports["redis"]) for node in homes)
@@ -52,3 +53,8 @@ def test_servers_at_different_nodes_chat_while_leaders_die(tmp_path):
             for program in programs:
                 program.kill()
                 program.wait()
+
+
+def test_servers_behind_a_balancer_chat_while_leaders_die(tmp_path):
+    link_modules(PROGRAM, tmp_path)
+    run_through_balancer(tmp_path, ["node", PROGRAM / "chat.js"], ["plain", "sharded"])

@@ -7,6 +7,7 @@ from contextlib import contextmanager
 
 import pytest
 
+from balancer import BalancedCluster
 from kvcluster import HOST, MIB, PATIENCE_S, ROOT, WITH_REDIS, wait_for_count
 from redis_content import run
 
@@ -17,7 +18,7 @@ THREADS = 10
 
 
 class Sidekiq:
-    """Connects to one node, or asks several as Sentinels for the leader."""
+    """Connects to one node or a balancer, or asks several as Sentinels for the leader."""
 
     def __init__(self, folder, *nodes):
         ports = [node.ports["redis"] for node in nodes]
@@ -120,8 +121,7 @@ def test_a_worker_of_a_leader_that_is_shut_down_gets_each_job_once(cluster, tmp_
     assert sorted(sidekiq.done()) == sorted(jobs)
 
 
-def test_blmove_keeps_the_jobs_whose_answers_die_with_the_leader(cluster, tmp_path):
-    sidekiq = Sidekiq(tmp_path, *cluster.nodes.values())
+def check_that_blmove_keeps_all_jobs(cluster, sidekiq):
     jobs = sidekiq.enqueue("queued", 1500, 10)
     with sidekiq.working("BLMOVE"):
         fail_over(cluster, sidekiq, cluster.leader().kill)
@@ -129,3 +129,13 @@ def test_blmove_keeps_the_jobs_whose_answers_die_with_the_leader(cluster, tmp_pa
             ask(cluster, "LMOVE", "working", "queue:default", "RIGHT", "RIGHT")
         sidekiq.wait_done(len(jobs))
     assert set(sidekiq.done()) == set(jobs)
+
+
+def test_blmove_keeps_the_jobs_whose_answers_die_with_the_leader(cluster, tmp_path):
+    check_that_blmove_keeps_all_jobs(cluster, Sidekiq(tmp_path, *cluster.nodes.values()))
+
+
+def test_blmove_keeps_all_jobs_behind_a_balancer(tmp_path):
+    """A third of the worker's connections end with the leader."""
+    with BalancedCluster(tmp_path) as balanced:
+        check_that_blmove_keeps_all_jobs(balanced, Sidekiq(tmp_path, balanced))

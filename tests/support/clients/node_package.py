@@ -34,6 +34,11 @@ def pinned_modules(pins: Path) -> Path:
     return folder / "node_modules"
 
 
+def link_modules(project: Path, folder: Path) -> None:
+    """Gives the folder the packages of the project's package.json."""
+    (folder / "node_modules").symlink_to(pinned_modules(project / "package.json"))
+
+
 def copy_sources(tree: Path) -> None:
     for folder in ("client/node", "proto", "tests/scenarios"):
         shutil.copytree(ROOT / folder, tree / folder,

@@ -41,10 +41,48 @@ async function redis() {
   await client.quit();
 }
 
+// Behind a balancer the connection ends with its node. ioredis then repeats what was not answered,
+// and node-redis rejects it. A transaction is whole, and counts twice only after such a loss.
+async function balanced(client, transaction) {
+  const MOST_LOSSES = 6;
+  let losses = 0;
+  client.on("error", () => {});
+  client.on("reconnecting", () => assert(++losses <= MOST_LOSSES));
+  for (let last = 0, lossesAtLast = 0, failures = 0; ; ) {
+    try {
+      if (await client.exists("stop")) break;
+      const before = losses;
+      const [count, length] = await transaction();
+      assert.equal(count, length);
+      assert(count > last && count <= last + 1 + losses - lossesAtLast);
+      [last, lossesAtLast] = [count, before];
+      assert.equal(await client.get(key("count")), `${count}`);
+      await client.incr(name);
+    } catch (error) {
+      const isLoss = /aborted due to connection close|Socket closed|ECONNRESET|EPIPE/;
+      if (!isLoss.test(error.message) || ++failures > MOST_LOSSES) throw error;
+    }
+  }
+  assert(losses > 0);
+  client.disconnect();
+}
+
+function balancedIoredis(client) {
+  const multi = () => client.multi().incr(key("count")).rpush(key("list"), "x");
+  return balanced(client, async () => (await multi().exec()).map(([, answer]) => answer));
+}
+
+async function balancedRedis() {
+  const client = await require("redis").createClient({ socket: { host, port } }).connect();
+  return balanced(client, () => client.multi().incr(key("count")).rPush(key("list"), "x").exec());
+}
+
 const Redis = require("ioredis");
 const programs = {
   "node-redis": redis,
   "ioredis": () => ioredis(new Redis(port, host)),
+  "node-redis-balanced": balancedRedis,
+  "ioredis-balanced": () => balancedIoredis(new Redis(port, host)),
   "ioredis-cluster": () => atTheMaster(new Redis.Cluster([{ host, port }])),
   "ioredis-sentinel": () => atTheMaster(new Redis({ sentinels: [{ host, port }], name: "shop" })),
 };

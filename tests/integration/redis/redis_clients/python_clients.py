@@ -13,6 +13,7 @@ from django.conf import settings
 from django.contrib.sessions.backends.cache import SessionStore
 from django.core.cache import cache
 from kvcluster import wait_until
+from redis_rounds import IS_BALANCED, Counter, answered, note_loss, rounds_of
 
 HOST, NAME, PORT = "127.0.0.1", sys.argv[1], int(sys.argv[2])
 KEY = f"{NAME}:key"
@@ -20,11 +21,7 @@ plain = redis.Redis(HOST, PORT)
 
 
 def rounds():
-    n = 0
-    while not plain.exists("stop"):
-        n += 1
-        yield n
-        assert plain.incr(NAME) == n
+    return rounds_of(plain, NAME)
 
 
 def transactions(client):
@@ -36,6 +33,25 @@ def transactions(client):
     for n in rounds():
         assert client.transaction(add, KEY) == [True, n / 2]
         assert client.get(KEY) == b"%d" % n
+
+
+def balanced_transactions():
+    """redis-py itself repeats a watched transaction whose connection has ended."""
+    read = []
+
+    def add(pipeline):
+        read.append(int(pipeline.get(KEY) or 0))
+        pipeline.multi()
+        pipeline.set(KEY, read[-1] + 1).hincrbyfloat(f"{NAME}:hash", "sum", 0.5)
+
+    last = 0
+    for _ in rounds():
+        read.clear()
+        answers = answered(lambda: plain.transaction(add, KEY))
+        assert last <= read[-1] < last + len(read)
+        last = read[-1] + 1
+        assert answers == [True, last / 2]
+        assert answered(lambda: plain.get(KEY)) == b"%d" % last
 
 
 def at_the_master():
@@ -57,10 +73,15 @@ def add_one(client):
 
 def redis_cli():
     def run(*words):
-        return subprocess.check_output(["redis-cli", "-h", HOST, "-p", str(PORT), *words])
+        result = subprocess.run(["redis-cli", "-h", HOST, "-p", str(PORT), *words],
+                                capture_output=True)
+        if result.returncode != 0:
+            raise redis.ConnectionError(result.stderr)
+        return result.stdout
 
-    for n in rounds():
-        assert run("-3", "incr", KEY) == b"%d\n" % n
+    counter = Counter()
+    for _ in rounds():
+        counter.add(lambda: int(run("-3", "incr", KEY)))
     assert KEY.encode() in run("--scan").split()
     assert b"Biggest string" in run("--memkeys")
 
@@ -73,13 +94,18 @@ def hiredis():
     library.redisConnect.restype = ctypes.c_void_p
     context = ctypes.c_void_p(library.redisConnect(HOST.encode(), PORT))
     reply = ctypes.POINTER(Reply)()
-    for n in rounds():
-        counts = range(10 * n - 9, 10 * n + 1)
-        for _ in counts:
+    last = unanswered = 0
+    for _ in rounds():
+        for _ in range(10):
             library.redisAppendCommand(context, b"INCR %s", KEY.encode())
-        for count in counts:
-            assert library.redisGetReply(context, ctypes.byref(reply)) == 0
-            assert reply.contents.integer == count
+        for left in range(10, 0, -1):
+            if library.redisGetReply(context, ctypes.byref(reply)) != 0:
+                note_loss(redis.ConnectionError("hiredis got no answer"))
+                assert library.redisReconnect(context) == 0
+                unanswered += left
+                break
+            assert 1 <= reply.contents.integer - last <= 1 + unanswered
+            last, unanswered = reply.contents.integer, 0
             library.freeReplyObject(reply)
 
 
@@ -90,8 +116,7 @@ def start_django(**more):
 
 
 def cache_and_sessions():
-    start_django()
-    for n in rounds():
+    def one_round(n):
         cache.set_many({"page:a": [n], "page:b": n}, timeout=600)
         assert not cache.add("page:a", 0) and cache.touch("page:a", 900)
         assert cache.get_many(["page:a", "page:b"]) == {"page:a": [n], "page:b": n}
@@ -99,8 +124,16 @@ def cache_and_sessions():
         session = SessionStore()
         session["cart"] = n
         session.create()
-        assert SessionStore(session.session_key)["cart"] == n
+        if IS_BALANCED:
+            # Django would take a lost connection for an empty session.
+            assert cache.get(session.cache_key) == {"cart": n}
+        else:
+            assert SessionStore(session.session_key)["cart"] == n
         session.flush()
+
+    start_django()
+    for n in rounds():
+        answered(lambda: one_round(n))
 
 
 def jobs():
@@ -119,7 +152,7 @@ def jobs():
 
 
 PROGRAMS = {
-    "redis-py": lambda: transactions(plain),
+    "redis-py": balanced_transactions if IS_BALANCED else lambda: transactions(plain),
     "redis-py-sentinel": at_the_master,
     "redis-cli": redis_cli,
     "hiredis": hiredis,

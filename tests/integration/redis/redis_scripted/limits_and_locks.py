@@ -2,6 +2,7 @@
 ../test_packages_scripts.py."""
 
 import sys
+import uuid
 from concurrent.futures import ThreadPoolExecutor
 
 import django
@@ -9,6 +10,8 @@ import limits
 import redis
 from django.conf import settings
 from django.core.cache import cache
+from kvcluster import wait_until
+from redis_rounds import IS_BALANCED, Counter, answered, losses, rounds_of
 
 HOST, NAME, PORT = "127.0.0.1", sys.argv[1], int(sys.argv[2])
 THREADS = 4
@@ -17,11 +20,7 @@ pool = ThreadPoolExecutor(THREADS)
 
 
 def rounds():
-    n = 0
-    while not plain.exists("stop"):
-        n += 1
-        yield n
-        assert plain.incr(NAME) == n
+    return rounds_of(plain, NAME)
 
 
 def limiter(strategy):
@@ -30,8 +29,10 @@ def limiter(strategy):
     window = strategy(storage)  # holds it only weakly
     limit = limits.parse("10/hour")
     for n in rounds():
-        assert sum(pool.map(window.hit, [limit] * 16, [f"{NAME}:{n}"] * 16)) == 10
-        assert window.get_window_stats(limit, f"{NAME}:{n}")[1] == 0
+        key, before = f"{NAME}:{n}", len(losses)
+        passed = sum(pool.map(answered, [lambda: window.hit(limit, key)] * 16))
+        assert 10 - (len(losses) - before) <= passed <= 10
+        assert answered(lambda: window.get_window_stats(limit, key))[1] == 0
 
 
 def add_under_lock(_):
@@ -42,10 +43,25 @@ def add_under_lock(_):
         plain.set("lock:value", value + 1)
 
 
+def add_under_balanced_lock(_):
+    """The token tells whether a command without an answer has taken or released the lock."""
+    lock, token = plain.lock("lock:mutex", timeout=600), uuid.uuid4().hex.encode()
+
+    def is_mine():
+        return plain.get(lock.name) == token
+
+    wait_until(lambda: answered(lambda: lock.do_acquire(token) or is_mine()), "the lock is free")
+    lock.local.token = token
+    value = int(answered(lambda: plain.get("lock:value")) or 0)
+    assert answered(lambda: lock.extend(600) and lock.reacquire())
+    answered(lambda: plain.set("lock:value", value + 1))
+    answered(lambda: is_mine() and lock.do_release(token))
+
+
 def lock():
     for n in rounds():
-        list(pool.map(add_under_lock, range(THREADS)))
-        assert int(plain.get("lock:value")) == THREADS * n
+        list(pool.map(add_under_balanced_lock if IS_BALANCED else add_under_lock, range(THREADS)))
+        assert int(answered(lambda: plain.get("lock:value"))) == THREADS * n
 
 
 def django_counter():
@@ -53,8 +69,9 @@ def django_counter():
     settings.configure(CACHES={"default": backend})
     django.setup()
     cache.set("visits", 0, timeout=None)
-    for n in rounds():
-        assert cache.incr("visits") == n
+    counter = Counter()
+    for _ in rounds():
+        counter.add(lambda: cache.incr("visits"))
 
 
 PROGRAMS = {

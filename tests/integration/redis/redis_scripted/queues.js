@@ -9,10 +9,12 @@ const host = "127.0.0.1";
 const DELAY_MS = 50;
 const BULK = 20;
 
-// With sentinels the connections end with each leader, and ioredis repeats what was not answered.
-// A job can then run again, as with redis. Otherwise each job runs once for each attempt.
+// With sentinels or a balancer, connections end with a leader, and ioredis repeats what was not
+// answered. A job can then run again, as with redis. Otherwise each job runs once for each attempt.
 const isExact = name === "bullmq";
-const connection = isExact ? { host, port } : { sentinels: [{ host, port }], name: "shop" };
+const isBalanced = name === "bullmq-balanced";
+const connection = isExact || isBalanced ? { host, port }
+                                         : { sentinels: [{ host, port }], name: "shop" };
 const stalls = isExact ? { lockDuration: 600000 }
                        : { lockDuration: 2000, stalledInterval: 1000, maxStalledCount: 1000 };
 
@@ -67,10 +69,12 @@ async function round(n) {
 
 async function main() {
   const plain = new Redis(port, host);
+  if (isBalanced) watched(plain);
   const expected = new Map();
   for (let n = 1; !(await plain.exists("stop")); n++) {
     for (const [id, times] of await round(n)) expected.set(id, times);
-    assert.equal(await plain.incr(name), n);
+    if (isBalanced) await plain.set(name, n);
+    else assert.equal(await plain.incr(name), n);
   }
   while (completions.size < expected.size) {
     await new Promise((resolve) => events.once("completed", resolve));
