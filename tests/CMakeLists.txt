@@ -186,7 +186,7 @@ foreach(file ${pytest_files})
         kv_add_pytest(roots ${file} 3000 ${alone} ${early})
     elseif(file MATCHES "/test_packages_")
         kv_add_pytest(packages ${file} 3000 ${alone})
-    elseif(file MATCHES "/test_(redis_clients|memcached_clients|node_(core|calls|throwaway)|etcd_apiserver|django_batches|lock_queue|sidekiq|languages)")
+    elseif(file MATCHES "/test_(redis_clients|redis_programs|memcached_clients|node_(core|calls|throwaway)|etcd_apiserver|django_batches|lock_queue|sidekiq|languages)")
         kv_add_pytest(clients ${file} 300 ${alone} ${early})
     elseif(file MATCHES "/test_resharding")
         kv_add_pytest(fault ${file} 3000 ${early})
@@ -226,7 +226,8 @@ set_property(TEST
     fault/full_disk fault/libkv_follow fault/libkv_secured fault/stream_readers fault/turns fault/watchers
     integration/alerts integration/answers integration/crash_loop integration/dynamodb_storage integration/etcd_large
     integration/inspect integration/kvctl_files integration/kvctl_users integration/move_newest integration/overload
-    integration/redis_expiry integration/redis_large integration/redis_long_strings integration/redis_newest
+    integration/redis_expiry integration/redis_large integration/redis_long_strings
+    integration/redis_memory_limits integration/redis_newest
     integration/redis_rdb integration/redis_script_sizes integration/redis_sizes integration/redis_types integration/released
     integration/released_sizes integration/shard_backups integration/snapshots integration/work
     memory/dynamodb_memory memory/floods memory/large_commands memory/memory memory/resharding memory/sizes

@@ -19,13 +19,16 @@ def accepts(path: Path) -> bool:
 
 
 @contextmanager
-def redis_server(folder: Path, program: str | Path = "redis-server") -> Iterator[str]:
-    """Gives the path of its socket. The default program is Debian's; newest.py has others."""
+def redis_server(folder: Path, program: str | Path = "redis-server",
+                 port: int = 0) -> Iterator[str]:
+    """Gives the path of its socket. The default program is Debian's; newest.py has others.
+    With a port it also listens on loopback."""
     if not shutil.which(program):
         raise AssertionError("redis-server is missing: deploy/deps --test installs it")
     path = folder / "redis.sock"
     process = subprocess.Popen(
-        [program, "--port", "0", "--unixsocket", path, "--save", "", "--appendonly", "no"],
+        [program, "--bind", "127.0.0.1", "--port", str(port), "--unixsocket", path,
+         "--save", "", "--appendonly", "no"],
         cwd=folder, stdout=subprocess.DEVNULL, stdin=subprocess.DEVNULL)
     try:
         deadline = time.monotonic() + 20
