@@ -24,7 +24,7 @@ data:
   REPLICAS: "3"
   TLS: "off"
   USERS: "false"
-  POD: "35eeba09f9cce8c1"
+  POD: "17c7736088f57c08"
 ---
 # Source: kvd/templates/services.yaml
 # Gives each pod a name in DNS. Pods must find each other before they are ready.
@@ -190,6 +190,9 @@ spec:
             # Sentinel clients then follow the leader.
             - name: KVD_REDIS_ADDRESS
               value: $(POD_NAME).kvd-peers.$(POD_NAMESPACE).svc:4703
+            # Behind the Service the nodes look like one Redis. Only a new cluster takes this over.
+            - name: KVD_REDIS_WIDE
+              value: "true"
             # The volume's own directory belongs to root.
             - name: KVD_DATA_DIR
               value: /var/lib/kvd/data

@@ -31,6 +31,9 @@ storage:
   # Empty: the default StorageClass.
   className: ""
 
+# Opens port 26379, which answers as a Redis Sentinel. StackExchange.Redis needs it to fail over.
+sentinel: false
+
 # Further options of kvd, for example {log-level: debug}.
 options: {}
 

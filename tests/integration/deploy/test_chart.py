@@ -55,7 +55,7 @@ def templates(objects):
 
 EVERYTHING = (
     "replicas=5,tls.certManager.enabled=true,rootPasswordSecret=root,backup.claim=backups,"
-    "backup.noHistory=true,"
+    "backup.noHistory=true,sentinel=true,"
     "monitoring.podMonitor=true,monitoring.prometheusRule=true,monitoring.loginSecret=login,"
     "monitoring.labels.release=stack,networkPolicy.enabled=true,"
     "networkPolicy.monitoring[0].namespaceSelector.matchLabels.team=ops,spread.zones=required,"
@@ -292,6 +292,19 @@ def back_up_and_restore(release, values):
                               "job/kvd-restore")
     release.upgrade("restore.claim=,restore.path=")
     release.settle(3)
+
+
+def test_a_new_cluster_is_one_redis_and_can_have_a_sentinel_port(release):
+    def ask(host, port, *words):
+        return release.kubelet.client("redis-cli", "-h", host, "-p", port, *words)
+
+    release.install("replicas=3,sentinel=true")
+    release.settle(3)
+    infos = [ask(pod.address, "4703", "info", "server") for pod in release.nodes()]
+    assert len({re.search(r"run_id:(\w+)", info)[1] for info in infos}) == 1
+    assert "redis_mode:sentinel" in ask(release.service, "26379", "info", "server")
+    master = ask(release.service, "26379", "sentinel", "get-master-addr-by-name", "mymaster")
+    assert ask(*master.split(), "set", "color", "blue") == "OK\n"
 
 
 @pytest.mark.parametrize("is_secure", [True, pytest.param(False, marks=long)])

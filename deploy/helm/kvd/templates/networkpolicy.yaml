@@ -29,7 +29,7 @@ spec:
         {{- end }}
     {{- /* A rule with an empty list would admit all sources. */}}
     {{- with .Values.networkPolicy.clients }}
-    - ports: [{port: 4700}, {port: 4703}]
+    - ports: [{port: 4700}, {port: 4703}{{ if $.Values.sentinel }}, {port: 26379}{{ end }}]
       from: {{ toJson . }}
     {{- end }}
     {{- with .Values.networkPolicy.monitoring }}

@@ -117,6 +117,9 @@ spec:
             # Sentinel clients then follow the leader.
             - name: KVD_REDIS_ADDRESS
               value: $(POD_NAME).{{ $name }}-peers.$(POD_NAMESPACE).svc:4703
+            # Behind the Service the nodes look like one Redis. Only a new cluster takes this over.
+            - name: KVD_REDIS_WIDE
+              value: "true"
             # The volume's own directory belongs to root.
             - name: KVD_DATA_DIR
               value: /var/lib/kvd/data
@@ -131,6 +134,9 @@ spec:
                 configMapKeyRef: {name: {{ $name }}-cluster, key: REPLICAS}
             {{- if .Values.shards }}
             - {name: KVD_SHARDED, value: "true"}
+            {{- end }}
+            {{- if .Values.sentinel }}
+            - {name: KVD_SENTINEL_LISTEN, value: ":26379"}
             {{- end }}
             {{- if $tls }}
             - {name: KVD_TLS, value: {{ .Values.tls.mode }}}
@@ -149,6 +155,9 @@ spec:
             - {name: peer, containerPort: 4701}
             - {name: http, containerPort: 4702}
             - {name: redis, containerPort: 4703}
+            {{- if .Values.sentinel }}
+            - {name: sentinel, containerPort: 26379}
+            {{- end }}
           # Half an hour to load the data, or to wait for a join.
           startupProbe:
             httpGet: {path: /livez, port: http}

@@ -28,6 +28,9 @@ spec:
   ports:
     - {name: client, port: 4700, targetPort: client}
     - {name: redis, port: 4703, targetPort: redis}
+    {{- if .Values.sentinel }}
+    - {name: sentinel, port: 26379, targetPort: sentinel}
+    {{- end }}
 {{- end }}
 ---
 apiVersion: policy/v1
