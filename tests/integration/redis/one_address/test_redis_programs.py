@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from balancer import system_program
-from kvcluster import HOST, PATIENCE_S, wait_until
+from kvcluster import HOST, NO_THREADS, PATIENCE_S, WITH_REDIS, Cluster, wait_until
 from node_package import run
 from ports import free_ports
 from resp import Resp, decode
@@ -49,10 +49,20 @@ http {
 """
 
 
+def result_of(name, port):
+    return json.loads(run([sys.executable, "python_programs.py", name, str(port)], PROGRAMS))
+
+
 @pytest.mark.parametrize("name", RESULTS)
 def test_a_python_program(port, name):
-    printed = run([sys.executable, "python_programs.py", name, str(port)], PROGRAMS)
-    assert json.loads(printed) == RESULTS[name]
+    assert result_of(name, port) == RESULTS[name]
+
+
+def test_the_pipeline_at_a_node_without_network_threads(tmp_path):
+    """A host with two cores has none."""
+    options = [WITH_REDIS, NO_THREADS, "--memory-limit=4GiB"]
+    with Cluster(tmp_path, nodes=1, options=options) as cluster:
+        assert result_of("pipeline", cluster.leader().ports["redis"]) == RESULTS["pipeline"]
 
 
 def publish(port, channel, text):
