@@ -235,7 +235,7 @@ struct script {
     struct kv_answer *answer;
     uint64_t own_elements;   /* of Lua itself; from version 11 on also one for each call */
     uint64_t refunded_steps; /* of those elements */
-    uint64_t n_refunds, n_refunds_max;
+    uint64_t data_bytes;     /* the most that the store has had during the run */
     bool has_written;
 };
 
@@ -385,12 +385,10 @@ static void refund(struct script *script, uint64_t work)
 {
     const uint64_t steps = script->machine->settings.script_steps / REFUND_PARTS;
 
-    script->n_refunds_max =
-        kv_max_u64(script->n_refunds_max, kv_machine_live_bytes(script->machine) / REFUND_BYTES);
-    work = kv_min_u64(work, script->n_refunds_max - script->n_refunds);
-    script->n_refunds += work;
-    script->refunded_steps = kv_min_u64(script->refunded_steps + work * steps,
-                                        script->own_elements * KV_LUA_STEPS_PER_ELEMENT);
+    script->data_bytes = kv_max_u64(script->data_bytes, kv_machine_live_bytes(script->machine));
+    script->refunded_steps = kv_min_u64(kv_min_u64(script->refunded_steps + work * steps,
+                                                   script->own_elements * KV_LUA_STEPS_PER_ELEMENT),
+                                        script->data_bytes / REFUND_BYTES * steps);
 }
 
 static int execute(void *arg, const Kv__Request *request, const Kv__Reply **ret_reply)
@@ -568,9 +566,8 @@ int kv_run_script(struct kv_machine *machine, const Kv__Request *request, struct
     const struct kv_caller *caller = &machine->caller;
     const bool is_replayed =
         !machine->reading && machine->applied_index <= machine->unobserved_index;
-    struct script script = {.machine = machine,
-                            .answer = answer,
-                            .n_refunds_max = kv_machine_live_bytes(machine) / REFUND_BYTES};
+    struct script script = {
+        .machine = machine, .answer = answer, .data_bytes = kv_machine_live_bytes(machine)};
     struct kv_script_run run = {
         .command = request->script,
         .is_read_only = is_read || request->script->read_only,
