@@ -186,12 +186,14 @@ kv_output_look(const struct kv_output *output, uv_buf_t *bufs, unsigned n, size_
     return used;
 }
 
-/* The small ones that have gone give their place when that is cheap. */
+/* The small ones that have gone give their place when that is cheap. They must do so before a full
+ * backlog and its own size in sent bytes would exceed the buffer. */
 static void shift_small(struct kv_output *output)
 {
     const size_t done = output->small_done;
 
-    if (done < output->small.size && done * 2 < output->small.size) {
+    if (done < output->small.size && done * 2 < output->small.size &&
+        done < KV_CONNECTION_OUT_BYTES_MAX / 4) {
         return;
     }
     kv_buf_consume(&output->small, done);
