@@ -26,6 +26,7 @@
 #define KV_REDIS_NAMES_BYTES_MAX (64 * KV_KIB)
 /* Of one SUBSCRIBE or its kin in a turn: the core compiles each pattern, too. */
 #define KV_REDIS_TURN_TOPICS 256u
+#define KV_REDIS_LEAVING_TOPICS 4096u /* cancelled at a time, after RESET or a close: 4 ms */
 #define KV_REDIS_TURN_PATTERN_BYTES (8 * KV_KIB)
 #define KV_REDIS_SLOW_MAX 128u            /* commands in SLOWLOG, as in redis at first */
 #define KV_REDIS_SLOW_US 10000            /* that took so long, as in redis at first */

@@ -282,10 +282,15 @@ static int run_paused(struct resp_conn *resp)
     return status;
 }
 
+/* Tells whether the input waits for something that the pipeline does not know. */
+static bool is_held(const struct resp_conn *resp)
+{
+    return resp->client.is_killed || resp->is_leaving || kv_resp_holds_messages(resp);
+}
+
 static bool may_take(const struct resp_conn *resp)
 {
-    return kv_pipeline_may_take(&resp->conn) && !resp->client.closes && !resp->client.is_killed &&
-           !kv_resp_holds_messages(resp);
+    return kv_pipeline_may_take(&resp->conn) && !resp->client.closes && !is_held(resp);
 }
 
 /* Continues the commands that were taken and have not gone yet. */
@@ -351,7 +356,7 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
         kv_pipeline_close(conn);
     }
     size = kv_pipeline_end_take(conn, status ? status : size, ret_error);
-    conn->is_busy = conn->is_busy || resp->client.is_killed || kv_resp_holds_messages(resp);
+    conn->is_busy = conn->is_busy || is_held(resp);
     return size;
 }
 

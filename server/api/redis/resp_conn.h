@@ -78,6 +78,7 @@ struct resp_conn {
     struct kv_redis_tally *tally;            /* its thread's */
     struct kv_names topics;                  /* channels and patterns */
     struct kv_dlist of_kind[KV_REDIS_KINDS]; /* the same, the oldest first */
+    bool is_leaving;                         /* all of them: no command is taken meanwhile */
     size_t n_changes;                        /* of these, which the core has not confirmed */
     uint64_t held_until;   /* the place after the answer to SUBSCRIBE that `early` waits for */
     struct kv_buf early;   /* pushes that wait for an answer without a place of their own */
@@ -238,7 +239,7 @@ void kv_resp_topic_item(struct resp_conn *resp,
 void kv_resp_topic_done(struct resp_conn *resp, const struct kv_net_request *request);
 /* Publishes +switch-master to the connection if there was an election. */
 void kv_resp_tell_leader(struct resp_conn *resp);
-/* The client goes. */
+/* The client goes, or has sent RESET. */
 void kv_resp_leave_topics(struct resp_conn *resp);
 
 /* --- resp_tracking.c --- */

@@ -536,6 +536,11 @@ int kv_resp_change_topics(struct resp_conn *resp,
 
 /* ---------------------------------------------------------------- from the core */
 
+static bool is_heard(const struct resp_conn *resp, const struct resp_topic *topic)
+{
+    return topic->shared && !resp->is_leaving;
+}
+
 /* Redis Cluster has a redirect for a whole command, and a message that ends an SSUBSCRIBE. In all
  * other cases the connection ends with the subscription. */
 static void take_moved(struct resp_conn *resp, struct resp_topic *topic, const Kv__Hint *hint)
@@ -548,7 +553,7 @@ static void take_moved(struct resp_conn *resp, struct resp_topic *topic, const K
         kv_buf_init(&bytes, KV_REQUEST_BYTES_MAX);
         kv_redis_write_redirect(resp->client.host, hint, topic->name.text, &out);
         (void)end_place(resp, topic->place, &bytes, out.status);
-    } else if (topic->is_answered && topic->shared && topic->name.scope == KV_REDIS_SHARD) {
+    } else if (topic->is_answered && is_heard(resp, topic) && topic->name.scope == KV_REDIS_SHARD) {
         struct resp_push push = kv_resp_push_begin(resp);
 
         topic->request = NULL; /* it needs no cancel */
@@ -571,14 +576,14 @@ static void take_end(struct resp_conn *resp, struct resp_topic *topic, struct kv
     if (!topic->is_answered && (lacks_right || status == KV_BUSY)) {
         note_answered(resp, topic, true);
         (void)answer_error(resp, topic->place, status, item->message);
-    } else if (topic->shared && lacks_right && kv_pipeline_is_idle(&resp->conn)) {
+    } else if (is_heard(resp, topic) && lacks_right && kv_pipeline_is_idle(&resp->conn)) {
         struct kv_redis_out out = {.to = &resp->conn.out.small, .protocol = resp->client.protocol};
 
         write_error(&out, status, "");
         kv_conn_put(&resp->conn, out.status);
     } else if (status == KV_MOVED && !kv_redis_ignores_redirects(&resp->client)) {
         take_moved(resp, topic, item->hint);
-    } else if (topic->shared && status == KV_COMPACTED) {
+    } else if (is_heard(resp, topic) && status == KV_COMPACTED) {
         /* It has missed a message, maybe because it does not read. */
         kv_conn_put(&resp->conn, status);
     }
@@ -601,7 +606,7 @@ void kv_resp_topic_item(struct resp_conn *resp, struct kv_net_answer *answer, st
         }
     } else if (push.kind == KV_PUSH_BEGUN) {
         confirm(resp, topic);
-    } else if (topic->shared) {
+    } else if (is_heard(resp, topic)) {
         if (!topic->is_answered && topic->place >= resp->held_until) {
             resp->held_until = topic->place + 1;
         }
@@ -609,14 +614,28 @@ void kv_resp_topic_item(struct resp_conn *resp, struct kv_net_answer *answer, st
     }
 }
 
+/* Cancels so many topics of a connection that leaves all. The end of each cancels a further one. */
+static void leave_some(struct resp_conn *resp, size_t n)
+{
+    for (enum kv_redis_topic_kind kind = 0; kind < KV_REDIS_KINDS; kind++) {
+        while (n > 0 && oldest(resp, kind)) {
+            n -= leave(resp, oldest(resp, kind));
+        }
+    }
+    resp->is_leaving = resp->client.n_topics > 0;
+}
+
 void kv_resp_topic_done(struct resp_conn *resp, const struct kv_net_request *request)
 {
     struct resp_topic *topic = request->owner;
-    const bool is_wanted = topic->shared != NULL;
+    const bool is_wanted = is_heard(resp, topic);
 
     topic->request = NULL;
-    if (is_wanted) {
+    if (topic->shared) {
         (void)leave(resp, topic);
+    }
+    if (resp->is_leaving) {
+        leave_some(resp, 1);
     }
     /* After a refusal the connection goes on. */
     if (kv_conn_is_open(&resp->conn) && is_wanted && !topic->is_refused) {
@@ -638,9 +657,5 @@ void kv_resp_topic_done(struct resp_conn *resp, const struct kv_net_request *req
 
 void kv_resp_leave_topics(struct resp_conn *resp)
 {
-    for (enum kv_redis_topic_kind kind = 0; kind < KV_REDIS_KINDS; kind++) {
-        while (oldest(resp, kind)) {
-            (void)leave(resp, oldest(resp, kind));
-        }
-    }
+    leave_some(resp, KV_REDIS_LEAVING_TOPICS);
 }

@@ -83,6 +83,14 @@ def test_many_subscriptions_on_a_connection(cluster, client, verb, name, n):
             wait_until(lambda: publisher.call("EVAL", count, 0) == b":0\r\n", "all have gone")
 
 
+def test_reset_ends_many_subscriptions_before_the_next_command(client):
+    client.send(repeat(("SUBSCRIBE", "c:#######"), 20_000))
+    for _ in range(20_000):
+        client.read()
+    assert ask(client, [("RESET",), ("PUBLISH", "c:0019999", "x"), ("SUBSCRIBE", "c:0019999")]) == [
+        b"+RESET\r\n", b":0\r\n", b"*3\r\n$9\r\nsubscribe\r\n$9\r\nc:0019999\r\n:1\r\n"]
+
+
 @pytest.mark.parametrize("verb, name, least, message", [
     ("SUBSCRIBE", "c:#######", 16_384, b"watches and subscriptions"),
     ("PSUBSCRIBE", "#######" + "?" * 200, 1024, b"no memory for more")])
