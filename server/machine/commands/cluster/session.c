@@ -222,7 +222,7 @@ static uint64_t hash_command(struct kv_machine *machine, const Kv__Request *requ
     struct hash_buffer hash = {{hash_append}, machine->command_hash};
     uint8_t bytes[SMALL_BYTES];
 
-    if (kv_proto_size(command) <= sizeof bytes) {
+    if (kv_proto_size_in_steps(command) <= sizeof bytes) {
         return XXH3_64bits_withSeed(bytes, kv_proto_pack(command, bytes), number);
     }
     (void)XXH3_64bits_reset_withSeed(hash.state, number);
@@ -355,14 +355,16 @@ static struct kv_sessions_reply *
 keep(const struct kv_machine *machine, const struct kv_sessions_one *one, Kv__Reply *reply)
 {
     const uint64_t id = reply->id;
+    /* The reply of a large MULTI needs pauses. That of a served pop must have none. */
+    const bool may_pause = reply->result_case == KV__REPLY__RESULT_TXN;
     struct kv_sessions_reply *kept;
     size_t size;
 
     reply->id = 0;
-    size = kv_proto_size(&reply->base);
+    size = (may_pause ? kv_proto_size_in_steps : kv_proto_size)(&reply->base);
     kept = kv_sessions_reply_new(has_room(machine, one, reply, size) ? size : 0);
     if (kept->size > 0) {
-        (void)kv_proto_pack(&reply->base, kept->bytes);
+        (void)(may_pause ? kv_proto_pack_in_steps : kv_proto_pack)(&reply->base, kept->bytes);
     }
     reply->id = id;
     return kept;
@@ -388,6 +390,7 @@ static Kv__TxnResult *txn_without_words(struct kv_machine *machine, const Kv__Tx
     for (size_t i = 0; i < txn->n_replies; i++) {
         Kv__Reply *one = txn->replies[i];
 
+        kv_fiber_step();
         copy->replies[i] = one->code != KV__CODE__OK || one->result_case == KV__REPLY__RESULT_TXN
                                ? without_words(machine, one)
                                : one;
