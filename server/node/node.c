@@ -548,6 +548,7 @@ void kv_node_turn(struct kv_node *node)
     kv_node_clock_leads(node);
     kv_node_gates_turn(node);
     kv_node_waits_follow(node);
+    kv_counts_join_writes(node);
     if (node->replica_status.role == KV_ROLE_LEADER) {
         lead(node);
     } else {

@@ -39,6 +39,9 @@ struct kv_counts {
     uint64_t stamp;                 /* of this node in the table, before that report */
     uint64_t again_ms;              /* then the report is sent again */
     uint64_t looked_ms;             /* leader: for silent members */
+    uint64_t written_ms;            /* when another write was last queued */
+    bool awaits_write;              /* the next report does, to share an entry with it */
+    unsigned n_prompt;              /* so many reports await none, after a wait in vain */
 };
 
 /* Notes that audience->n_counted has changed. */
@@ -47,6 +50,8 @@ void kv_counts_change(struct kv_node *node, struct kv_audience *audience);
  * nothing to wait for. */
 bool kv_counts_await(struct kv_node *node, struct kv_count_waiter *waiter);
 void kv_counts_stop_waiting(struct kv_node *node, struct kv_count_waiter *waiter);
+/* Runs before queued writes are proposed or forwarded. Adds a report to them, if one is due. */
+void kv_counts_join_writes(struct kv_node *node);
 /* Runs in each turn, while no command is half done. */
 void kv_counts_turn(struct kv_node *node);
 /* Returns when the next turn is due. */

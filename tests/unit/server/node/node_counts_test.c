@@ -26,7 +26,7 @@ static struct seat {
 static unsigned start(struct cluster_options options, uint32_t version)
 {
     options.n_nodes = NODES;
-    options.delay_max_us = options.sync_max_us = 2000;
+    options.delay_max_us = options.sync_max_us = options.sync_max_us ? options.sync_max_us : 2000;
     cluster = cluster_new(&options);
     for (unsigned i = 1; i <= NODES; i++) {
         cluster_set_version(cluster, i, version);
@@ -117,6 +117,15 @@ static void change_seat(void)
 static void churn(unsigned n)
 {
     while (n-- > 0) {
+        const unsigned writer = 1 + (unsigned)cluster_random(cluster, 4 * NODES);
+
+        if (writer <= NODES && cluster_is_up(cluster, writer)) {
+            struct cluster_request *put = cluster_put(cluster, writer, "k", "v");
+
+            change_seat();
+            (void)cluster_await(cluster, put, PATIENCE_MS);
+            cluster_request_free(put);
+        }
         change_seat();
         cluster_run_us(cluster, cluster_random(cluster, 3) ? 500 : cluster_random(cluster, 300000));
     }
@@ -178,6 +187,47 @@ static void both_answers_wait_for_the_table_but_not_for_ever(void **state)
     assert_true(has_ended(&seats[1]));
 }
 
+static void write_at(unsigned node)
+{
+    struct cluster_request *put = cluster_put(cluster, node, "k", "v");
+
+    while (!put->done) {
+        cluster_run_us(cluster, 50);
+    }
+    cluster_request_free(put);
+}
+
+static uint64_t applied_at(unsigned node)
+{
+    return kv_machine_applied_index(kv_node_machine(cluster_node(cluster, node)));
+}
+
+static void a_report_shares_the_entry_of_a_write_unless_that_was_in_vain(void **state)
+{
+    const unsigned leader = start((struct cluster_options){.seed = 1, .sync_max_us = 100}, 0);
+    uint64_t index;
+
+    (void)state;
+    subscribe(&seats[0], leader, 0);
+    cluster_run_ms(cluster, SETTLE_MS);
+    write_at(leader);
+    index = applied_at(leader);
+    subscribe(&seats[1], leader, 0);
+    cluster_run_ms(cluster, 2);
+    assert_int_equal(count_at(leader, 0), 1);
+    write_at(leader);
+    assert_int_equal(count_at(leader, 0), 2);
+    assert_int_equal(applied_at(leader), index + 1);
+
+    cancel(&seats[0]);
+    cluster_run_ms(cluster, 8);
+    assert_int_equal(count_at(leader, 0), 1);
+    write_at(leader);
+    cancel(&seats[1]);
+    cluster_run_ms(cluster, 2);
+    assert_int_equal(count_at(leader, 0), 0);
+}
+
 static void the_leader_removes_a_silent_node_which_reports_again(void **state)
 {
     const unsigned leader = start((struct cluster_options){.seed = 1}, 0);
@@ -218,6 +268,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(counts_become_exact_after_any_fault),
         cmocka_unit_test_teardown(both_answers_wait_for_the_table_but_not_for_ever, stop),
+        cmocka_unit_test_teardown(a_report_shares_the_entry_of_a_write_unless_that_was_in_vain,
+                                  stop),
         cmocka_unit_test_teardown(the_leader_removes_a_silent_node_which_reports_again, stop),
         cmocka_unit_test_teardown(an_upgrade_counts_the_subscribers_from_before_it, stop),
     };
