@@ -53,6 +53,8 @@ int kv_config_read_file(struct kv_config *config,
                         struct kv_error *ret_error) KV_MUST_CHECK;
 /* Tells whether the option gives clients a port beside client-listen. It may be empty. */
 bool kv_option_is_extra_listener(const struct kv_option *option);
+/* Returns the address of an option that has one to listen on; "": none. */
+const char *kv_option_listener(const struct kv_config *config, const struct kv_option *option);
 /* config_check.c: the text of one option, and what is derived from it ... */
 int kv_option_check(struct kv_config *config,
                     const struct kv_option *option,
@@ -64,8 +66,6 @@ int kv_option_check_protocols(struct kv_config *config,
                               const struct kv_option *option,
                               struct kv_error *ret_error) KV_MUST_CHECK;
 /* config_security.c: the same for TLS and open-to. */
-/* Returns the address of an option that has one to listen on; "": none. */
-const char *kv_option_listener(const struct kv_config *config, const struct kv_option *option);
 int kv_option_check_choice(const struct kv_option *option,
                            const char *text,
                            struct kv_error *ret_error) KV_MUST_CHECK;
