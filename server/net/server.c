@@ -238,10 +238,11 @@ static void add_reply(struct kv_net_request *request, const Kv__Reply *reply, si
     (void)kv_fiber_allow(steps);
 }
 
-/* Whether an answer would only add to what the clients do not take. */
-static bool is_too_much(size_t size)
+/* Whether an answer would only add to what the clients do not take. One that is smaller than its
+ * request adds nothing, since the memory of that is freed. */
+static bool is_too_much(const struct kv_net_request *request, size_t size)
 {
-    return size >= KV_NET_LARGE_BYTES &&
+    return size >= KV_NET_LARGE_BYTES && size > request->op.bytes.size &&
            (kv_budget_charged(KV_BUDGET_REPLIES) + size > KV_NET_ANSWER_BYTES_MAX ||
             !kv_budget_may_hold(size));
 }
@@ -272,7 +273,7 @@ void kv_server_on_reply(void *arg, struct kv_op *op, const Kv__Reply *reply)
     const size_t size = request->protocol->reply_size ? request->protocol->reply_size(reply)
                                                       : kv_proto_size(&reply->base);
 
-    if (is_too_much(size)) {
+    if (is_too_much(request, size)) {
         answer_too_much(request, reply->revision);
         return;
     }
@@ -311,7 +312,7 @@ void kv_server_on_reply_packed(void *arg, struct kv_op *op, struct kv_slice repl
 
     /* The leader's, which may be ahead of this node. */
     note_revision(arg, revision);
-    if (is_too_much(reply.size)) {
+    if (is_too_much(request, reply.size)) {
         answer_too_much(request, 0);
         return;
     }
@@ -336,7 +337,7 @@ void kv_net_answer_with(struct kv_net_request *request,
     struct making making = {.request = request};
     int status = 0;
 
-    if (!answer || is_too_much(answer->size)) {
+    if (!answer || is_too_much(request, answer->size)) {
         answer_too_much(request, revision);
         return;
     }
