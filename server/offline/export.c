@@ -27,7 +27,7 @@ static const char usage[] =
     "With --rdb it prints an RDB file for both Redis and Valkey, which lacks the TTLs of hash\n"
     "fields. The targets redis and valkey have them. The target older is for servers before Redis\n"
     "8.8 and Valkey 9.1, which read some streams differently. Standard error names what is left\n"
-    "out.\n\n"
+    "out. With --prefix the file has only those keys, and no function library.\n\n"
     "Exit codes: 0 done; 1 usage; 2 it cannot be read or written; 3 the node is running; 4 it "
     "needs "
     "a newer\n"

@@ -23,7 +23,8 @@ struct resp_topic {
     uint64_t place, end_place; /* of the answers to SUBSCRIBE and UNSUBSCRIBE */
     uint32_t count, end_count; /* in these answers */
     bool has_end_place;
-    bool is_alone; /* its command has no other name */
+    bool is_awaited; /* its end counts in resp->n_changes */
+    bool is_alone;   /* its command has no other name */
     bool is_answered;
     bool is_refused; /* with an error in place of that answer */
     uint8_t text[];
@@ -357,7 +358,10 @@ static bool leave(struct resp_conn *resp, struct resp_topic *topic)
     kv_dlist_remove(&resp->of_kind[topic->name.scope], &topic->link);
     kv_redis_topic_remove(resp->client.host, topic->shared);
     topic->shared = NULL;
-    return topic->request && kv_net_request_tell(topic->request, KV_ITEM_CANCEL, 0, &error) == 0;
+    topic->is_awaited =
+        topic->request && kv_net_request_tell(topic->request, KV_ITEM_CANCEL, 0, &error) == 0;
+    resp->n_changes += topic->is_awaited;
+    return topic->is_awaited;
 }
 
 static void note_leader(struct resp_conn *resp)
@@ -456,7 +460,6 @@ unsubscribe(struct resp_conn *resp, enum kv_redis_topic_kind kind, const struct 
         topic->has_end_place = true;
         topic->end_place = place;
         topic->end_count = count_of(resp, kind);
-        resp->n_changes++;
         return 0;
     }
     return answer_change(resp, place, kinds[kind].unsubscribe, name, count_of(resp, kind));
@@ -644,7 +647,7 @@ void kv_resp_topic_done(struct resp_conn *resp, const struct kv_net_request *req
     } else if (kv_conn_is_open(&resp->conn)) {
         confirm(resp, topic);
     }
-    resp->n_changes -= (size_t)topic->has_end_place + !topic->is_answered;
+    resp->n_changes -= (size_t)topic->is_awaited + !topic->is_answered;
     if (topic->has_end_place && kv_conn_is_open(&resp->conn)) {
         (void)answer_change(resp,
                             topic->end_place,

@@ -87,8 +87,10 @@ def test_reset_ends_many_subscriptions_before_the_next_command(client):
     client.send(repeat(("SUBSCRIBE", "c:#######"), 20_000))
     for _ in range(20_000):
         client.read()
-    assert ask(client, [("RESET",), ("PUBLISH", "c:0019999", "x"), ("SUBSCRIBE", "c:0019999")]) == [
-        b"+RESET\r\n", b":0\r\n", b"*3\r\n$9\r\nsubscribe\r\n$9\r\nc:0019999\r\n:1\r\n"]
+    script = "return redis.call('PUBSUB', 'NUMSUB', 'c:0019999')[2]"
+    assert ask(client, [("RESET",), ("PUBLISH", "c:0019999", "x"), ("EVAL", script, 0)]) == [
+        b"+RESET\r\n", b":0\r\n", b":0\r\n"]
+    assert say(client, "SUBSCRIBE c:0019999").endswith(b":1\r\n")
 
 
 @pytest.mark.parametrize("verb, name, least, message", [
@@ -112,6 +114,18 @@ def test_a_transaction_of_half_a_million_commands(client, command, answer):
     assert client.file.readline() == b"*%d\r\n" % n
     expect(client, answer * n)
     assert say(client, "DBSIZE") == b":%d\r\n" % n
+
+
+@pytest.mark.parametrize("n", [110_000, 131_072])
+@pytest.mark.parametrize("command, answer", [(("SET", "#######", "v"), OK),
+                                             (("INCR", "#######"), b":1\r\n")])
+def test_a_small_node_answers_the_transaction_that_it_has_done(tmp_path, n, command, answer):
+    with Cluster(tmp_path, nodes=1, options=[WITH_REDIS, "--memory-limit=256MiB"]) as cluster:
+        with cluster.leader().redis() as client:
+            client.send(encode("MULTI") + repeat(command, n) + encode("EXEC"))
+            expect(client, OK + b"+QUEUED\r\n" * n)
+            assert client.file.readline() == b"*%d\r\n" % n
+            expect(client, answer * n)
 
 
 def test_a_transaction_larger_than_an_entry_reaches_all_nodes(cluster, client):
