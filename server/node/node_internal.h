@@ -342,6 +342,7 @@ struct kv_node {
     uint64_t stop_deadline_ms;
     uint64_t started_ns;
     uint64_t expire_ms;            /* next look at deadlines */
+    uint64_t paused_ns;            /* such a look has last found a command paused; 0: none has */
     uint64_t earliest_deadline_ns; /* no op has an earlier one */
     uint64_t timer_ms;
     struct kv_arena arena;

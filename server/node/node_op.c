@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { EXPIRE_INTERVAL_MS = 20, EXPIRE_TURN_OPS = 8192 };
+enum { LONG_WRITE_MS = 60000, EXPIRE_INTERVAL_MS = 20, EXPIRE_TURN_OPS = 8192 };
 
 /* The listener counts its writes that wait, and its subscriptions that are not live. */
 static void count(const struct kv_op *op, size_t more)
@@ -587,6 +587,18 @@ void kv_node_extend_deadline(struct kv_op *op)
     }
 }
 
+/* The leader does not give up a write that it is applying. A follower infers that from a command
+ * that it applies itself. */
+static void await_long_write(const struct kv_node *node, struct kv_op *op, uint64_t now_ns)
+{
+    if (now_ns >= op->deadline_ns && op->is_patient && !op->is_extended && node->paused_ns != 0 &&
+        now_ns < node->paused_ns + KV_DEADLINE_DEFAULT_MS * UINT64_C(1000000)) {
+        /* unreached: only Redis and Memcached clients are patient, see test_redis_memory_limits */
+        op->is_extended = true;
+        op->deadline_ns += LONG_WRITE_MS * UINT64_C(1000000);
+    }
+}
+
 void kv_node_expire(struct kv_node *node)
 {
     uint64_t now_ns = kv_node_now_ns(node);
@@ -596,6 +608,7 @@ void kv_node_expire(struct kv_node *node)
         return;
     }
     node->expire_ms = now_ns / 1000000 + EXPIRE_INTERVAL_MS;
+    node->paused_ns = kv_node_is_paused(node) ? now_ns : node->paused_ns;
     /* A walk over a long queue misses the cache for each op. */
     if (now_ns < node->earliest_deadline_ns) {
         return;
@@ -607,6 +620,9 @@ void kv_node_expire(struct kv_node *node)
         while (op) {
             struct kv_op *next = op->next;
 
+            if (state == KV_OP_FORWARDED) {
+                await_long_write(node, op, now_ns);
+            }
             if (now_ns >= op->deadline_ns && !(op->is_patient && state == KV_OP_UNREAD) &&
                 !is_in_use(node, op)) {
                 give_up(node, op);

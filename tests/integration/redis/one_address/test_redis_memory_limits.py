@@ -1,6 +1,7 @@
 """The limits of a Redis client follow the node's memory. No command costs the leader its term."""
 
 import os
+import time
 import uuid
 
 import pytest
@@ -167,6 +168,19 @@ def test_an_endless_script_ends_by_its_steps(client, body):
     answer = client.call("EVAL", f"redis.call('SET', 'a', 1) while true do {body} end", 0)
     assert b"script-steps" in answer
     assert say(client, "DBSIZE") == b":0\r\n"
+
+
+def test_a_follower_awaits_a_script_that_runs_beyond_the_deadline(tmp_path):
+    with Cluster(tmp_path, options=[WITH_REDIS]) as cluster:
+        setting = kv.ConfigSet(name="script-steps", value=2_000_000_000)
+        assert cluster.leader().call(config_set=setting).code == kv.OK
+        with cluster.followers()[0].redis() as client:
+            n, seconds = 20_000_000, 0
+            while seconds < 5.5 and n < 2_000_000_000:
+                began = time.monotonic()
+                assert client.call("EVAL", f"for i = 1, {n} do end return 1", 0) == b":1\r\n"
+                seconds = time.monotonic() - began
+                n = int(n * 6.5 / seconds)
 
 
 def test_calls_save_no_steps_for_a_loop_without_calls(client):

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from balancer import system_program
+from ended import SANITIZE
 from kvcluster import HOST, NO_THREADS, PATIENCE_S, WITH_REDIS, Cluster, wait_until
 from node_package import run
 from ports import free_ports
@@ -55,6 +56,8 @@ def result_of(name, port):
 
 @pytest.mark.parametrize("name", RESULTS)
 def test_a_python_program(port, name):
+    if SANITIZE and name in ("rq", "wordpress"):
+        pytest.skip("its one large write needs the usual speed")
     assert result_of(name, port) == RESULTS[name]
 
 
