@@ -59,10 +59,12 @@ def test_a_pipeline_beyond_the_budget_gets_an_error(tmp_path):
     with Cluster(tmp_path, nodes=1, options=[WITH_REDIS, "--memory-limit=512MiB"]) as cluster:
         with cluster.leader().redis() as client, cluster.leader().redis() as other:
             client.call("SET", "key", b"v" * 1000)
-            client.send(encode("INCR", "n") + encode("GET", "key") * 4_000_000 + encode("INCR", "n"))
+            count = encode("INCR", "n")
+            client.send(count + encode("GET", "key") * 4_000_000 + count)
             assert say(other, "GET n") == b"$1\r\n1\r\n"
             answers = list(iter(client.read, b""))
-            assert answers[0] == b":1\r\n" and {answer[:5] for answer in answers[1:-1]} == {b"$1000"}
+            assert answers[0] == b":1\r\n"
+            assert {answer[:5] for answer in answers[1:-1]} == {b"$1000"}
             assert answers[-1].startswith(b"-ERR the server has no memory for the rest of this")
             assert say(other, "GET n") == b"$1\r\n1\r\n"
 
@@ -141,7 +143,8 @@ def test_a_transaction_larger_than_an_entry_reaches_all_nodes(cluster, client):
     cluster.heal()
     for node in cluster.nodes.values():
         with node.redis() as reader:
-            assert ask(reader, [("DBSIZE",), ("HLEN", f"job:{ids[-1]}")]) == [b":30001\r\n", b":20\r\n"]
+            assert say(reader, "DBSIZE") == b":30001\r\n"
+            assert reader.call("HLEN", f"job:{ids[-1]}") == b":20\r\n"
 
 
 def test_a_transaction_that_fits_no_entry_changes_nothing(client):

@@ -180,7 +180,7 @@ def test_messages_lie_between_the_two_answers(clients):
     try:
         for i in range(100):
             subscribed = set()
-            clients[1].send(encode("SUBSCRIBE", "a", "b") + (encode("UNSUBSCRIBE") if i % 2 else b""))
+            clients[1].send(encode("SUBSCRIBE", "a", "b") + encode("UNSUBSCRIBE") * (i % 2))
             while (event := decode(clients[1].read()))[::2] != [b"unsubscribe", 0]:
                 assert (event[1] in subscribed) == (event[0] != b"subscribe"), event
                 subscribed ^= {event[1]} if event[0] != b"message" else set()

@@ -36,7 +36,7 @@ def test_clients_use_the_socket_and_the_port(tmp_path, path, threads):
             assert subprocess.check_output(["redis-cli", "-s", path, "INCR", "n"]) == b"%d\n" % n
         with Resp(str(path)) as local, node.redis() as remote:
             assert say(remote, "GET n") == b"$2\r\n20\r\n"
-            assert b" addr=%b:0 laddr=%b:0 " % (bytes(path), bytes(path)) in say(local, "CLIENT INFO")
+            assert f" addr={path}:0 laddr={path}:0 ".encode() in say(local, "CLIENT INFO")
             assert decode(say(local, "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster")) == [
                 HOST.encode(), b"%d" % node.ports["redis"]]
         node.kill()
