@@ -359,10 +359,10 @@ static const char both[] =
     " bits hll_merge"
     " group_read group_claim"
     " getset getdel rename counter_add decimal_add hash_add list_pop list_move set_pop zset_pop ";
-static const char logged_in[] =
-    " config_list config_get status member_list session_open session_renew session_close"
-    " session_cancel lease_grant lease_keep_alive lease_list who_am_i"
-    " script script_read script_load script_exists library_list ";
+static const char logged_in[] = " config_list config_get status subscribers member_list "
+                                "session_open session_renew session_close"
+                                " session_cancel lease_grant lease_keep_alive lease_list who_am_i"
+                                " script script_read script_load script_exists library_list ";
 static const char operating[] =
     " config_set compact leader_transfer cluster_upgrade upgrade_without member_add member_remove"
     " member_promote member_update snapshot_now quota_set quota_list usage_report script_flush"
