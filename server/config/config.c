@@ -403,6 +403,9 @@ static bool is_printed(const struct kv_option *option, const char *field)
                                         "etcd-metrics",
                                         "http-published-on",
                                         "memory-limit",
+                                        "redis-socket-access",
+                                        "redis-wide",
+                                        "sentinel-listen",
                                         "sharded"};
     struct kv_config defaults;
     struct kv_error error;
