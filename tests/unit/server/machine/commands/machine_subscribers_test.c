@@ -74,8 +74,7 @@ static void malformed_commands_are_refused(void **state)
         "subscribers_set { node_id: 1 }",
         "subscribers_set { node_id: 1 resets: 1 rows { count: 1 } }",
         "subscribers_set { node_id: 1 stamp: 1 rows { kind: 3 } }",
-        "txn { compares { range { start: 'a' end: 'b' } absent_since: 1 } then { put { key: 'a' } "
-        "} }",
+        "txn { compares { range { start: 'a' end: 'b' } absent_since: 1 } }",
     };
 
     (void)state;
