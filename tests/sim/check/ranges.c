@@ -57,7 +57,8 @@ list(const struct kv_machine *machine, const Kv__KeyRange *range, int64_t revisi
     return listing;
 }
 
-static struct kv_string value_of(const struct kv_record *record, char digits[DIGITS_BYTES])
+static struct kv_string
+value_of(const struct kv_store *store, const struct kv_record *record, char digits[DIGITS_BYTES])
 {
     if (record->type == KV_MACHINE_TYPE_COUNTER) {
         const int64_t number = (int64_t)kv_get_u64(kv_record_value(record).data);
@@ -65,9 +66,8 @@ static struct kv_string value_of(const struct kv_record *record, char digits[DIG
         (void)snprintf(digits, DIGITS_BYTES, "%" PRId64, number);
         return kv_string_of(kv_slice_str(digits));
     }
-    return record->type == KV_MACHINE_TYPE_STRING
-               ? (struct kv_string){record, kv_record_value(record).data, kv_record_length(record)}
-               : (struct kv_string){0};
+    return record->type == KV_MACHINE_TYPE_STRING ? kv_string_open(store, record)
+                                                  : (struct kv_string){0};
 }
 
 static bool is_before(struct kv_store *store,
@@ -76,7 +76,8 @@ static bool is_before(struct kv_store *store,
                       const struct kv_record *b)
 {
     char digits[2][DIGITS_BYTES];
-    const struct kv_string values[] = {value_of(a, digits[0]), value_of(b, digits[1])};
+    const struct kv_string values[] = {value_of(store, a, digits[0]),
+                                       value_of(store, b, digits[1])};
     int64_t sign;
 
     switch (range->order_by) {
