@@ -92,11 +92,17 @@ static inline uint16_t kv_get_u16(const uint8_t *p)
 }
 static inline uint32_t kv_get_u32(const uint8_t *p)
 {
-    return (uint32_t)p[0] | (uint32_t)p[1] << 8 | (uint32_t)p[2] << 16 | (uint32_t)p[3] << 24;
+    uint32_t v;
+
+    __builtin_memcpy(&v, p, sizeof v);
+    return __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__ ? v : __builtin_bswap32(v);
 }
 static inline uint64_t kv_get_u64(const uint8_t *p)
 {
-    return (uint64_t)kv_get_u32(p) | (uint64_t)kv_get_u32(p + 4) << 32;
+    uint64_t v;
+
+    __builtin_memcpy(&v, p, sizeof v);
+    return __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__ ? v : __builtin_bswap64(v);
 }
 /* Big endian: the bytes are in the order of the numbers. */
 static inline void kv_put_u16_be(uint8_t *p, uint16_t v)

@@ -134,9 +134,8 @@ static size_t begin_of(const struct kv_slabs_slab *slab)
 
 static bool has_room(const struct kv_slabs_slab *slab)
 {
-    const size_t end = (size_t)(slab - block_of(slab)->slabs + slab->units) * UNIT_BYTES;
-
-    return slab->freed || slab->fresh + piece_bytes(slab->size) <= end;
+    return slab->freed || slab->fresh + piece_bytes(slab->size) <=
+                              (size_t)(slab - block_of(slab)->slabs + slab->units) * UNIT_BYTES;
 }
 
 /* Returns the block's first slab from the unit on; NULL: there is none. */

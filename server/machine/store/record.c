@@ -42,9 +42,58 @@ static void release(void *arg, void *memory)
 
 ProtobufCAllocator kv_machine_allocator = {allocate, release, NULL};
 
+/* Returns a record without a life, which has room for life_bytes. */
+static struct kv_record *
+new_record(struct kv_slabs *slabs, struct kv_slice key, size_t value_size, size_t life_bytes)
+{
+    struct kv_record *record = kv_slabs_alloc(
+        slabs, offsetof(struct kv_record, bytes) + key.size + value_size + life_bytes);
+
+    /* All at once: a wide read of bit-fields after narrow writes would wait for them. */
+    record->older = NULL;
+    record->mod_revision = record->create_revision = 0;
+    record->version = 0;
+    record->state_bits = 0;
+    record->short_key_size = (uint16_t)key.size;
+    record->value_size = value_size & 0xffffff;
+    record->life_bits = 0;
+    record->type = KV_MACHINE_TYPE_NONE;
+    if (key.size >= UINT16_MAX) {
+        record->version = key.size & KV_VERSION_MAX;
+        record->short_key_size = UINT16_MAX;
+    }
+    memcpy(record->bytes, key.data, key.size);
+    return record;
+}
+
 struct kv_record *kv_record_new(struct kv_slabs *slabs, struct kv_slice key, size_t value_size)
 {
-    return kv_record_new_living(slabs, key, value_size, &(struct kv_life){0});
+    return new_record(slabs, key, value_size, 0);
+}
+
+static struct kv_record *new_with_numbers(struct kv_slabs *slabs,
+                                          struct kv_slice key,
+                                          size_t value_size,
+                                          struct kv_life life)
+{
+    const int64_t numbers[] = {
+        life.expires_at_ms, life.lease_id, life.fields_due_ms, (int64_t)life.flags};
+    const size_t life_bytes =
+        8 * ((size_t)(numbers[0] != 0) + (numbers[1] != 0) + (numbers[2] != 0) + (numbers[3] != 0));
+    struct kv_record *record = new_record(slabs, key, value_size, life_bytes);
+    uint8_t *p = record->bytes + key.size + value_size;
+
+    record->has_expiry = numbers[0] != 0;
+    record->has_lease = numbers[1] != 0;
+    record->has_fields = numbers[2] != 0;
+    record->has_flags = numbers[3] != 0;
+    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+        if (numbers[i] != 0) {
+            kv_put_u64(p, (uint64_t)numbers[i]);
+            p += 8;
+        }
+    }
+    return record;
 }
 
 struct kv_record *kv_record_new_living(struct kv_slabs *slabs,
@@ -52,41 +101,13 @@ struct kv_record *kv_record_new_living(struct kv_slabs *slabs,
                                        size_t value_size,
                                        const struct kv_life *life)
 {
-    const int64_t numbers[] = {
-        life->expires_at_ms, life->lease_id, life->fields_due_ms, (int64_t)life->flags};
-    const size_t life_bytes =
-        8 * ((size_t)(numbers[0] != 0) + (numbers[1] != 0) + (numbers[2] != 0) + (numbers[3] != 0));
-    const uint16_t short_key_size = key.size < UINT16_MAX ? (uint16_t)key.size : UINT16_MAX;
-    const uint64_t long_key_size = key.size < UINT16_MAX ? 0 : key.size;
-    const bool by_redis = life->by_redis, is_short = life->is_short;
-    uint8_t *p;
-    struct kv_record *record = kv_slabs_alloc(
-        slabs, offsetof(struct kv_record, bytes) + key.size + value_size + life_bytes);
+    struct kv_record *record =
+        life->expires_at_ms | life->lease_id | life->fields_due_ms | (int64_t)life->flags
+            ? new_with_numbers(slabs, key, value_size, *life)
+            : kv_record_new(slabs, key, value_size);
 
-    /* All at once: a wide read of bit-fields after narrow writes would wait for them. */
-    record->older = NULL;
-    record->mod_revision = record->create_revision = 0;
-    record->version = long_key_size & KV_VERSION_MAX;
-    record->is_short = is_short;
-    record->by_redis = by_redis;
-    record->superseded = 0;
-    record->short_key_size = short_key_size;
-    record->tombstone = record->is_element = record->is_large = record->drops = 0;
-    record->has_flags = numbers[3] != 0;
-    record->value_size = value_size & 0xffffff;
-    record->type = KV_MACHINE_TYPE_NONE;
-    record->has_expiry = numbers[0] != 0;
-    record->has_lease = numbers[1] != 0;
-    record->has_fields = numbers[2] != 0;
-    record->expired = 0;
-    memcpy(record->bytes, key.data, key.size);
-    p = record->bytes + key.size + value_size;
-    for (size_t i = 0; life_bytes > 0 && i < sizeof numbers / sizeof numbers[0]; i++) {
-        if (numbers[i] != 0) {
-            kv_put_u64(p, (uint64_t)numbers[i]);
-            p += 8;
-        }
-    }
+    record->is_short = life->is_short;
+    record->by_redis = life->by_redis;
     return record;
 }
 
@@ -104,7 +125,7 @@ struct kv_life kv_record_life(const struct kv_record *record)
                            .is_short = record && record->is_short};
     const uint8_t *p;
 
-    if (record && kv_record_life_bytes(record) > 0) {
+    if (record && record->life_bits != 0) {
         p = record->bytes + kv_record_key_size(record) + record->value_size;
         life.expires_at_ms = next_number(&p, record->has_expiry);
         life.lease_id = next_number(&p, record->has_lease);
@@ -142,9 +163,13 @@ struct kv_record *kv_record_move(struct kv_slabs *slabs, struct kv_record *recor
 /* Above the types; 0 of what never ends and has no flags. */
 static uint64_t life_flags(const struct kv_record *record)
 {
+    const uint64_t by_redis = (uint64_t)record->by_redis << 12;
+
+    if (record->life_bits == 0) {
+        return by_redis;
+    }
     return (uint64_t)record->has_expiry << 8 | (uint64_t)record->has_lease << 9 |
-           (uint64_t)record->has_fields << 10 | (uint64_t)record->has_flags << 11 |
-           (uint64_t)record->by_redis << 12;
+           (uint64_t)record->has_fields << 10 | (uint64_t)record->has_flags << 11 | by_redis;
 }
 
 static uint64_t key_hash(const struct kv_record *record)

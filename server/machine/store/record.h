@@ -35,23 +35,39 @@ struct kv_record {
     struct kv_record *older; /* see kv_record_older() */
     int64_t mod_revision;
     int64_t create_revision;
-    uint64_t version : 40; /* of a key; other records have the size of a long key here */
-    uint64_t is_short : 1; /* its class of history (past/past.h); else it is long */
-    uint64_t by_redis : 1;
-    uint64_t superseded : 1;      /* a later record of the same revision has replaced it */
-    uint64_t short_key_size : 16; /* see kv_record_key_size() */
-    uint64_t tombstone : 1;       /* the key was deleted at mod_revision */
-    uint64_t is_element : 1;      /* of the tree of elements, not a key's */
-    uint64_t is_large : 1;  /* a collection whose elements are in that tree: struct kv_large */
-    uint64_t drops : 1;     /* the large collection that it replaced ended with this change */
-    uint64_t has_flags : 1; /* a number of the client's */
-    uint32_t value_size : 24;
-    uint32_t type : 4;
-    uint32_t has_expiry : 1; /* it ends at a time of its own ... */
-    uint32_t has_lease : 1;  /* ... or with a lease */
-    uint32_t has_fields : 1; /* a large hash of which fields have times, or a stream with garbage */
-    uint32_t expired : 1;    /* a key's tombstone: its time, or its lease's, was over */
-    uint8_t bytes[];         /* key, value, then 8 bytes for each has_* */
+    union {
+        struct {
+            uint64_t version : 40; /* of a key; other records have the size of a long key here */
+            uint64_t is_large : 1; /* a collection with records for its elements: struct kv_large */
+            uint64_t by_redis : 1;
+            uint64_t superseded : 1; /* a later record of the same revision has replaced it */
+            uint64_t drops : 1; /* the large collection that it replaced ended with this change */
+            uint64_t is_element : 1; /* of the tree of elements, not a key's */
+            uint64_t is_short : 1;   /* its class of history (past/past.h); else it is long */
+            uint64_t tombstone : 1;  /* the key was deleted at mod_revision */
+            uint64_t expired : 1;    /* a key's tombstone: its time, or its lease's, was over */
+            uint64_t short_key_size : 16; /* see kv_record_key_size() */
+        };
+        struct {
+            uint64_t : 40;
+            uint64_t state_bits : 8; /* from is_large to expired */
+        };
+    };
+    union {
+        struct {
+            uint32_t value_size : 24;
+            uint32_t has_expiry : 1; /* it ends at a time of its own ... */
+            uint32_t has_lease : 1;  /* ... or with a lease */
+            uint32_t has_fields : 1; /* a large hash with times of fields, a stream with garbage */
+            uint32_t has_flags : 1;  /* a number of the client's */
+            uint32_t type : 4;
+        };
+        struct {
+            uint32_t : 24;
+            uint32_t life_bits : 4; /* all has_* */
+        };
+    };
+    uint8_t bytes[]; /* key, value, then 8 bytes for each has_* */
 };
 _Static_assert(KV_VALUE_BYTES_MAX < 1 << 24, "the size of a value fits its bits");
 _Static_assert(KV_LONG_KEY_BYTES_MAX < UINT16_MAX, "a key keeps its version");
@@ -116,8 +132,9 @@ static inline struct kv_slice kv_record_value(const struct kv_record *record)
 
 static inline size_t kv_record_life_bytes(const struct kv_record *record)
 {
-    return 8 * ((size_t)record->has_expiry + record->has_lease + record->has_fields +
-                record->has_flags);
+    static const uint8_t sizes[] = {0, 8, 8, 16, 8, 16, 16, 24, 8, 16, 16, 24, 16, 24, 24, 32};
+
+    return sizes[record->life_bits];
 }
 
 /* In memory. */

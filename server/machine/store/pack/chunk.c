@@ -204,7 +204,7 @@ static void begin_series(struct packer *packer, size_t first)
 
 static void place_event(struct packer *packer, size_t at, uint64_t place[PLACE_COLUMNS])
 {
-    if (!packer->links[at].is_in_series) {
+    if (!packer->links[at].is_in_series && packer->links[at].next != 0) {
         begin_series(packer, at);
     }
     place[IS_NAME] = !packer->links[at].is_in_series && kv_chunk_names(packer->events[at]);
@@ -285,6 +285,7 @@ void kv_chunk_pack(struct kv_history_chunk *chunk, size_t first, struct kv_slabs
         if (at >= first) {
             place_event(packer, at, place);
         }
+#pragma GCC unroll 4
         for (size_t column = 0; column < PLACE_COLUMNS; column++) {
             kv_table_set_number(&places, at, column, place[column]);
         }

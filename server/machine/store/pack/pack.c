@@ -20,29 +20,17 @@ enum column {
 
 /* Those that differ most often between neighbours are the lowest. */
 enum flag {
-    HAS_EXPIRY,
-    BY_REDIS,
-    TYPE,
-    IS_LARGE = TYPE + 4,
-    HAS_LEASE,
-    HAS_FIELDS,
-    HAS_FLAGS,
-    SUPERSEDED,
-    DROPS,
-    IS_ELEMENT,
-    IS_SHORT,
-    HAS_AGE, /* only keys have a create_revision */
+    LIFE_BITS,
+    TYPE = LIFE_BITS + 4,
+    STATE_BITS = TYPE + 4,
+    HAS_AGE = STATE_BITS + 8, /* only keys have a create_revision */
 };
 
 /* ---------------------------------------------------------------- packing */
 
 static uint64_t flags_of(const struct kv_record *r)
 {
-    return (uint64_t)(r->has_expiry << HAS_EXPIRY | r->by_redis << BY_REDIS | r->type << TYPE |
-                      r->is_large << IS_LARGE | r->has_lease << HAS_LEASE |
-                      r->has_fields << HAS_FIELDS | r->has_flags << HAS_FLAGS |
-                      r->superseded << SUPERSEDED | r->drops << DROPS |
-                      r->is_element << IS_ELEMENT | r->is_short << IS_SHORT |
+    return (uint64_t)(r->life_bits << LIFE_BITS | r->type << TYPE | r->state_bits << STATE_BITS |
                       (r->create_revision != 0) << HAS_AGE);
 }
 
@@ -178,21 +166,11 @@ static void unpack(const struct kv_table *pack, size_t row, struct kv_record *re
     record->create_revision =
         flags >> HAS_AGE & 1 ? (int64_t)(numbers[MOD_REVISION] - numbers[AGE]) : 0;
     record->version = numbers[VERSION] & KV_VERSION_MAX;
-    record->is_short = flags >> IS_SHORT & 1;
-    record->by_redis = flags >> BY_REDIS & 1;
-    record->superseded = flags >> SUPERSEDED & 1;
+    record->state_bits = (uint8_t)(flags >> STATE_BITS);
     record->short_key_size = (uint16_t)key_size;
-    record->tombstone = 0;
-    record->is_element = flags >> IS_ELEMENT & 1;
-    record->is_large = flags >> IS_LARGE & 1;
-    record->drops = flags >> DROPS & 1;
-    record->has_flags = flags >> HAS_FLAGS & 1;
     record->value_size = value_size & 0xffffff;
+    record->life_bits = flags >> LIFE_BITS & 0xf;
     record->type = flags >> TYPE & 0xf;
-    record->has_expiry = flags >> HAS_EXPIRY & 1;
-    record->has_lease = flags >> HAS_LEASE & 1;
-    record->has_fields = flags >> HAS_FIELDS & 1;
-    record->expired = 0;
     for (size_t i = 0, n = kv_record_life_bytes(record) / 8; i < n; i++) {
         kv_put_u64(record->bytes + key_size + value_size + 8 * i, numbers[LIFE + i]);
     }

@@ -15,15 +15,19 @@ static inline const uint8_t *bytes_at(const struct kv_table *table, size_t at)
 static inline uint64_t
 number_at(const struct kv_table *table, const struct kv_table_numbers *numbers, size_t row)
 {
-    const size_t bit = row * table->row_bits + numbers->bit;
-    const uint8_t *p = bytes_at(table, table->bits_at + bit / 8);
-    uint64_t bits;
+    uint64_t bits = 0;
 
-    if (numbers->width == 0) {
-        return kv_table_line(numbers, row);
+    if (numbers->width > 0) {
+        const size_t bit = row * table->row_bits + numbers->bit;
+        const uint8_t *p = bytes_at(table, table->bits_at + bit / 8);
+
+        bits = kv_get_u64(p) >> bit % 8;
+        if (numbers->width > 56) {
+            bits |= (uint64_t)p[8] << 1 << (63 - bit % 8);
+        }
+        bits &= UINT64_MAX >> (64 - numbers->width);
     }
-    bits = kv_get_u64(p) >> bit % 8 | (uint64_t)p[8] << 1 << (63 - bit % 8);
-    return kv_table_line(numbers, row) + (bits & UINT64_MAX >> (64 - numbers->width));
+    return kv_table_line(numbers, row) + bits;
 }
 
 uint64_t kv_table_number(const struct kv_table *table, size_t row, size_t column)
@@ -36,7 +40,7 @@ uint64_t kv_table_number(const struct kv_table *table, size_t row, size_t column
     return 0;
 }
 
-void kv_table_numbers(const struct kv_table *table, size_t row, uint64_t *numbers)
+void kv_table_numbers(const struct kv_table *table, size_t row, uint64_t *restrict numbers)
 {
     for (size_t i = 0, n = table->n_stored; i < n; i++) {
         numbers[table->stored[i].column] = number_at(table, &table->stored[i], row);
@@ -171,6 +175,18 @@ static inline int compare(struct kv_slice kept, const struct probe *probe, uint6
            (kept.size < probe->size);
 }
 
+/* Returns the first row that is not below the prefix, or else the last row. Each row keeps `stride`
+ * bytes, as many as the prefix has. The bytes after a row cannot make it less than the prefix. */
+static unsigned search_words(const uint8_t *rows, size_t stride, size_t n_rows, uint64_t prefix)
+{
+    size_t row = 0;
+
+    for (size_t left = n_rows; left > 1; left -= left / 2) {
+        row += left / 2 & -(size_t)(kv_get_u64_be(rows + (row + left / 2 - 1) * stride) < prefix);
+    }
+    return (unsigned)row;
+}
+
 unsigned kv_table_search(const struct kv_table *table, struct kv_slice key, bool *ret_equal)
 {
     const struct kv_table_texts texts = *kv_table_texts_of(table, 0);
@@ -181,10 +197,14 @@ unsigned kv_table_search(const struct kv_table *table, struct kv_slice key, bool
 
     make_probe(table, key, &probe);
     prefix = kv_get_u64_be(probe.bytes);
-    /* A mask takes each step, because the processor would guess every second branch wrong. */
-    for (unsigned left = table->n_rows; left > 1; left -= left / 2) {
-        order = compare(kept_at(table, &texts, row + left / 2 - 1), &probe, prefix);
-        row += left / 2 & -(unsigned)(order < 0);
+    if (texts.excess_at == 0 && probe.size == texts.stride && probe.size <= sizeof prefix) {
+        row = search_words(bytes_at(table, texts.rows_at), texts.stride, table->n_rows, prefix);
+    } else {
+        /* A mask takes each step, because the processor would guess every second branch wrong. */
+        for (unsigned left = table->n_rows; left > 1; left -= left / 2) {
+            order = compare(kept_at(table, &texts, row + left / 2 - 1), &probe, prefix);
+            row += left / 2 & -(unsigned)(order < 0);
+        }
     }
     order = compare(kept_at(table, &texts, row), &probe, prefix);
     *ret_equal = order == 0 && probe.fits_pattern;

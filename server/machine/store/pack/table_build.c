@@ -51,6 +51,7 @@ static struct kv_table_numbers fit_line(const uint64_t *cells, size_t n, int32_t
     struct kv_table_numbers line = {.base = cells[0], .slope = slope};
     int64_t least = 0, most = 0;
 
+#pragma GCC unroll 4
     for (size_t row = 1; row < n; row++) {
         const int64_t distance = (int64_t)(cells[row] - kv_table_line(&line, row));
 
@@ -66,6 +67,7 @@ static struct kv_table_numbers fit_line(const uint64_t *cells, size_t n, int32_t
 
 static struct kv_table_numbers best_line(const uint64_t *cells, size_t n)
 {
+    const uint64_t rise = kv_min_u64(cells[n - 1] - cells[0], cells[0] - cells[n - 1]);
     struct kv_table_numbers sloped, level;
     double slope;
 
@@ -75,7 +77,8 @@ static struct kv_table_numbers best_line(const uint64_t *cells, size_t n)
     slope = 256 * (double)(int64_t)(cells[n - 1] - cells[0]) / (double)(n - 1);
     slope += slope < 0 ? -0.5 : 0.5;
     sloped = fit_line(cells, n, slope > INT32_MIN && slope < INT32_MAX ? (int32_t)slope : 0);
-    if (sloped.width <= 1 || sloped.slope == 0) {
+    /* A level line needs at least the bits of the rise. */
+    if (sloped.width <= 1 || sloped.slope == 0 || rise >> 1 >> (sloped.width - 1) != 0) {
         return sloped;
     }
     level = fit_line(cells, n, 0);
@@ -102,6 +105,7 @@ static void find_differences(const struct kv_slice *cells, size_t n, size_t size
         const size_t at = kv_min_size(next, size - 8);
         uint64_t bits = 0;
 
+#pragma GCC unroll 4
         for (size_t row = 1; row < n; row++) {
             bits |= kv_get_u64(cells[row].data + at) ^ kv_get_u64(cells[0].data + at);
         }
@@ -201,26 +205,33 @@ static size_t lay_out(struct plan *plan, const struct kv_table_draft *draft)
 /* Overwrites up to 8 bytes after the bits. */
 static void write_bits(const struct plan *plan, const struct kv_table_draft *draft, uint8_t *p)
 {
+    struct column {
+        struct kv_table_numbers line;
+        const uint64_t *cells;
+    } columns[KV_TABLE_NUMBERS_MAX + KV_TABLE_TEXTS_MAX], *end = columns;
+    const size_t n_rows = draft->n_rows;
     uint64_t word = 0;
     unsigned n_bits = 0;
 
-    for (size_t row = 0; plan->row_bits > 0 && row < draft->n_rows; row++) {
-        for (size_t i = 0; i < plan->n_columns; i++) {
-            const struct kv_table_numbers *line = &plan->numbers[i];
-            uint64_t distance;
+    for (size_t i = 0; i < plan->n_columns; i++) {
+        const struct kv_table_numbers line = plan->numbers[i];
 
-            if (line->width == 0) {
-                continue;
-            }
-            distance =
-                draft->numbers[line->column * draft->n_rows + row] - kv_table_line(line, row);
+        if (line.width > 0) {
+            *end++ = (struct column){line, draft->numbers + line.column * n_rows};
+        }
+    }
+    for (size_t row = 0; end > columns && row < n_rows; row++) {
+        for (const struct column *column = columns; column < end; column++) {
+            const uint64_t distance = column->cells[row] - kv_table_line(&column->line, row);
+
             word |= distance << n_bits;
-            if (n_bits + line->width >= 64) {
+            n_bits += column->line.width;
+            if (n_bits >= 64) {
                 kv_put_u64(p, word);
                 p += sizeof word;
-                word = distance >> 1 >> (63 - n_bits);
+                n_bits -= 64;
+                word = distance >> 1 >> (column->line.width - n_bits - 1);
             }
-            n_bits = (n_bits + line->width) % 64;
         }
     }
     kv_put_u64(p, word);
