@@ -139,10 +139,9 @@ make_key(struct wanted *wanted, const struct element *element, const double *sco
     return kv_slice_of(bytes, head + element->name.size);
 }
 
-static void want_element(struct wanted *wanted, struct kv_store *store, struct element *element)
+static void
+want_element(struct wanted *wanted, const struct kv_record *record, struct element *element)
 {
-    const struct kv_record *record = kv_store_peek(store, element->key);
-
     if (record && record->is_large && element->name.size > 0 &&
         element->name.size <= NAME_BYTES_MAX) {
         element->id = kv_record_large(record).id;
@@ -171,6 +170,7 @@ void kv_machine_prefetch(struct kv_machine *machine, const Kv__Request *const *r
 {
     struct kv_store *store = &machine->store;
     struct element elements[KV_PREFETCH_REQUESTS];
+    const struct kv_record *record = NULL;
     size_t n_elements = 0;
     struct wanted wanted;
 
@@ -187,7 +187,11 @@ void kv_machine_prefetch(struct kv_machine *machine, const Kv__Request *const *r
 
     begin_round(&wanted, &store->elements);
     for (size_t i = 0; i < n_elements; i++) {
-        want_element(&wanted, store, &elements[i]);
+        /* A pipeline often fills one collection. */
+        if (i == 0 || !kv_slice_equal(elements[i].key, elements[i - 1].key)) {
+            record = kv_store_peek(store, elements[i].key);
+        }
+        want_element(&wanted, record, &elements[i]);
     }
     fetch(&wanted);
 

@@ -142,6 +142,9 @@ static const struct kv_record *least_of(const struct kv_tree *tree)
 {
     struct kv_tree_cursor cursor;
 
+    if (kv_tree_count(tree) == 0) {
+        return NULL;
+    }
     kv_tree_seek_first(tree, &cursor);
     return kv_tree_cursor_get(&cursor);
 }

@@ -125,6 +125,7 @@ static int64_t fields_due_ms(const struct kv_collection *collection)
     int64_t due_ms;
 
     return collection->is_large && collection->type == KV_MACHINE_TYPE_HASH &&
+                   kv_tree_count(&collection->store->fields) > 0 &&
                    kv_fields_first(collection->store, collection->large.id, &due_ms, &field)
                ? due_ms
                : 0;

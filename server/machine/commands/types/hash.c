@@ -26,6 +26,9 @@ static int check_fields(const Kv__HashSet *command,
     if (status != 0) {
         return status;
     }
+    if (command->n_fields == 1) {
+        return kv_check_names(&command->fields[0]->name, 1, "field", settings, ret_error);
+    }
     names = kv_machine_alloc((command->n_fields + 1) * sizeof *names);
     for (size_t i = 0; i < command->n_fields; i++) {
         names[i] = command->fields[i]->name;

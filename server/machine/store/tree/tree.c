@@ -214,8 +214,14 @@ static struct kv_tree_node **link_at(struct kv_tree *tree, unsigned level)
 static struct kv_tree_node *own_path(struct kv_tree *tree, unsigned more)
 {
     struct kv_tree_path *path = &tree->path;
+    struct kv_tree_node *leaf = leaf_of(path);
 
-    for (unsigned level = tree->newest_pin ? 0 : path->depth - 1; level < path->depth; level++) {
+    tree->n_changes++;
+    if (tree->newest_pin == 0 && leaf->n + more <= leaf->capacity) {
+        leaf->is_settled = false;
+        return leaf;
+    }
+    for (unsigned level = 0; level < path->depth; level++) {
         struct kv_tree_node *node = path->steps[level].node;
         struct kv_tree_node *owned = own(tree, node, node->n + more);
 
@@ -223,7 +229,6 @@ static struct kv_tree_node *own_path(struct kv_tree *tree, unsigned more)
             *link_at(tree, level) = path->steps[level].node = owned;
         }
     }
-    tree->n_changes++;
     return leaf_of(path);
 }
 
@@ -515,7 +520,9 @@ remove_record(struct kv_tree *tree, struct kv_slice key, const struct kv_record 
     }
     record = kv_leaf_remove(tree, own_path(tree, 0), at);
     add_live(tree, -(int64_t)!record->tombstone);
-    tidy(tree);
+    if (kv_tree_width(leaf_of(&tree->path)) < tree->slots / 4) {
+        tidy(tree);
+    }
     return record;
 }
 

@@ -23,11 +23,17 @@ struct kv_history_chunk;
 struct kv_tree_node;
 struct kv_tree_retired;
 
-enum { KV_TREE_HINTS = 256, KV_TREE_LEAF_RECORDS = 62 };
+enum { KV_TREE_HINTS = 256, KV_TREE_HINT_HEIGHTS = 6, KV_TREE_LEAF_RECORDS = 62 };
+
+/* The way to a prefetched key (tree_find.c). */
+struct kv_tree_hint {
+    uint16_t hash;
+    uint8_t positions[KV_TREE_HINT_HEIGHTS]; /* in the node of each height */
+};
 
 /* The way from the root to a place in a leaf. */
 struct kv_tree_path {
-    struct {
+    struct kv_tree_step {
         struct kv_tree_node *node;
         unsigned at;
     } steps[KV_TREE_DEPTH_MAX];
@@ -52,7 +58,7 @@ struct kv_tree {
     /* Where the last change went, until nodes move. */
     struct kv_tree_path path;
     bool is_run; /* the change before went to the same leaf: the next one is tried there, too */
-    uint64_t hints[KV_TREE_HINTS]; /* ways to prefetched keys, by their hash (tree_find.c) */
+    struct kv_tree_hint hints[KV_TREE_HINTS]; /* by the hash of their keys */
 };
 
 /* A stable view. Read it with kv_tree_view_*() or a cursor on `view`. */

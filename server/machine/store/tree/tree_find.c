@@ -7,14 +7,6 @@
 #include "common/assert.h"
 #include "server/machine/store/tree/tree_internal.h"
 
-/* Most keys are short: a call would cost as much as the hash. */
-#define XXH_INLINE_ALL
-#include <xxhash.h>
-
-/* A hint has the upper bits of the key's hash. Below these it has a position for each height. */
-enum { POSITION_BITS = 6, HEIGHT_MAX = 7, WAY_BITS = POSITION_BITS * (HEIGHT_MAX + 1) };
-_Static_assert(LEAF_SLOTS < 1 << POSITION_BITS, "a position fits its bits");
-
 enum {
     HEIGHT_MIN = 2,          /* a lower tree is in the cache, and soon searched */
     RECORD_BYTES_MAX = 512u, /* the processor notices by itself that more is read */
@@ -22,30 +14,53 @@ enum {
 
 static bool has_hints(const struct kv_tree *tree)
 {
-    return tree->root->height >= HEIGHT_MIN && tree->root->height <= HEIGHT_MAX;
+    return tree->root->height >= HEIGHT_MIN && tree->root->height < KV_TREE_HINT_HEIGHTS;
 }
 
-static uint64_t hash_of(struct kv_slice key)
+/* Returns 24 bits. A collision costs only a search, so the hash need not withstand an attack. */
+static uint32_t hash_of(struct kv_slice key)
 {
-    return XXH3_64bits(key.data, key.size);
-}
+    const uint64_t factor = UINT64_C(0x9e3779b97f4a7c15);
+    uint64_t hash = key.size;
 
-/* Returns the key's hint, or 0. */
-static uint64_t hint_of(const struct kv_tree *tree, struct kv_slice key)
+    if (key.size < 8) {
+        for (size_t at = 0; at < key.size; at++) {
+            hash = hash << 8 | key.data[at];
+        }
+    } else {
+        for (size_t at = 0; at < key.size - 8; at += 8) {
+            hash = __builtin_bswap64((hash ^ kv_get_u64(key.data + at)) * factor);
+        }
+        hash ^= kv_get_u64_be(key.data + key.size - 8);
+    }
+    return (uint32_t)(hash * factor >> 40);
+}
+_Static_assert(KV_TREE_HINTS == 1 << 8, "a hash has the index of a hint, and its 16 bits");
+
+/* Returns the key's hint, or NULL. */
+static const struct kv_tree_hint *hint_of(const struct kv_tree *tree, struct kv_slice key)
 {
-    uint64_t hash, hint;
+    uint32_t hash;
 
     if (!has_hints(tree)) {
-        return 0;
+        return NULL;
     }
     hash = hash_of(key);
-    hint = tree->hints[hash % KV_TREE_HINTS];
-    return (hint ^ hash) >> WAY_BITS == 0 ? hint : 0;
+    return tree->hints[hash >> 16].hash == (uint16_t)hash ? &tree->hints[hash >> 16] : NULL;
 }
 
-static unsigned position_at(uint64_t hint, unsigned height)
+static bool has_key_at(const struct kv_tree_node *leaf, unsigned at, struct kv_slice key)
 {
-    return (unsigned)(hint >> POSITION_BITS * height) % (1u << POSITION_BITS);
+    struct kv_slice own;
+
+    if (at >= kv_tree_width(leaf)) {
+        return false;
+    }
+    if (kv_leaf_is_packed(leaf, at)) {
+        return kv_table_has_key(leaf->pack, kv_leaf_row(leaf, at), key);
+    }
+    own = kv_record_key(*kv_leaf_link(leaf, at));
+    return own.size == key.size && kv_tree_same_bytes(own.data, key.data, key.size);
 }
 
 /* As kv_leaf_search(), but tries the position `guess` first. */
@@ -54,38 +69,34 @@ static unsigned search_leaf(const struct kv_tree_node *leaf,
                             unsigned guess,
                             bool *ret_is_there)
 {
-    *ret_is_there = guess < kv_tree_width(leaf) &&
-                    (kv_leaf_is_packed(leaf, guess)
-                         ? kv_table_has_key(leaf->pack, kv_leaf_row(leaf, guess), key)
-                         : kv_slice_equal(kv_record_key(*kv_leaf_link(leaf, guess)), key));
+    *ret_is_there = has_key_at(leaf, guess, key);
     return *ret_is_there ? guess : kv_leaf_search(leaf, key, ret_is_there);
 }
 
 /* Walks to a leaf: by the hint, or without one by the key. */
-static bool
-walk(const struct kv_tree *tree, struct kv_slice key, uint64_t hint, struct kv_tree_path *ret_path)
+static inline bool walk(const struct kv_tree *tree,
+                        struct kv_slice key,
+                        const struct kv_tree_hint *hint,
+                        struct kv_tree_path *ret_path)
 {
     struct kv_tree_node *node = tree->root;
-    unsigned depth = 0;
+    struct kv_tree_step *step = ret_path->steps;
+    size_t height = node->height;
     bool is_there;
 
-    KV_ASSERT(node->height < KV_TREE_DEPTH_MAX);
-    for (unsigned height = node->height; height > 0; height--) {
-        unsigned at;
+    KV_ASSERT(height < KV_TREE_DEPTH_MAX);
+    ret_path->depth = (unsigned)height + 1;
+    for (; height > 0; height--, step++) {
+        const unsigned at = !hint                               ? kv_tree_child_position(node, key)
+                            : hint->positions[height] < node->n ? hint->positions[height]
+                                                                : 0;
 
-        if (hint != 0) {
-            at = position_at(hint, height) < node->n ? position_at(hint, height) : node->n - 1u;
-        } else {
-            at = kv_tree_child_position(node, key);
-        }
-        ret_path->steps[depth].node = node;
-        ret_path->steps[depth++].at = at;
-        node = hint != 0 ? node->nodes[at] : kv_tree_step_down(node, at);
+        *step = (struct kv_tree_step){node, at};
+        node = hint ? node->nodes[at] : kv_tree_step_down(node, at);
     }
-    ret_path->steps[depth].node = node;
-    ret_path->steps[depth].at =
-        search_leaf(node, key, hint != 0 ? position_at(hint, 0) : LEAF_SLOTS, &is_there);
-    ret_path->depth = depth + 1;
+    step->node = node;
+    step->at = hint ? search_leaf(node, key, hint->positions[0], &is_there)
+                    : kv_leaf_search(node, key, &is_there);
     return is_there;
 }
 
@@ -97,13 +108,16 @@ static bool is_between_records(const struct kv_tree_path *path, unsigned at)
 
 bool kv_tree_locate(const struct kv_tree *tree, struct kv_slice key, struct kv_tree_path *ret_path)
 {
-    const uint64_t hint = hint_of(tree, key);
+    const struct kv_tree_hint *hint = hint_of(tree, key);
 
-    if (walk(tree, key, hint, ret_path)) {
-        return true;
+    if (hint) {
+        const bool is_there = walk(tree, key, hint, ret_path);
+
+        if (is_there || is_between_records(ret_path, ret_path->steps[ret_path->depth - 1].at)) {
+            return is_there;
+        }
     }
-    return hint != 0 && !is_between_records(ret_path, ret_path->steps[ret_path->depth - 1].at) &&
-           walk(tree, key, 0, ret_path);
+    return walk(tree, key, NULL, ret_path);
 }
 
 bool kv_tree_locate_in_run(const struct kv_tree *tree,
@@ -144,7 +158,7 @@ void kv_tree_prefetch(const struct kv_tree *tree, struct kv_slice key)
 {
     const struct kv_tree_node *node = tree->root;
 
-    if (hint_of(tree, key) != 0) {
+    if (hint_of(tree, key)) {
         return;
     }
     for (unsigned height = node->height; height > 0; height--) {
@@ -155,8 +169,7 @@ void kv_tree_prefetch(const struct kv_tree *tree, struct kv_slice key)
 /* A key on its way down. */
 struct descent {
     struct kv_slice key;
-    uint64_t hash;
-    uint64_t way;
+    struct kv_tree_hint *hint;
     const struct kv_tree_node *node;
     unsigned at;                    /* in the node */
     unsigned n_candidates;          /* among the loose records of a leaf */
@@ -167,17 +180,20 @@ struct descent {
 static void descend(struct descent *descents, size_t n, unsigned height)
 {
     for (struct descent *descent = descents; descent < descents + n; descent++) {
-        descent->at = kv_tree_child_position(descent->node, descent->key);
-        descent->way = descent->way << POSITION_BITS | descent->at;
-        __builtin_prefetch((const void *)&descent->node->nodes[descent->at]);
-        __builtin_prefetch(&descent->node->live[descent->at]); /* for a key that comes or goes */
+        const struct kv_tree_node *node = descent->node;
+        const unsigned at = kv_tree_child_position(node, descent->key);
+
+        descent->at = at;
+        descent->hint->positions[height] = (uint8_t)at;
+        __builtin_prefetch((const void *)&node->nodes[at]);
+        __builtin_prefetch(&node->live[at]); /* for a key that comes or goes */
     }
     for (struct descent *descent = descents; descent < descents + n; descent++) {
         descent->node = descent->node->nodes[descent->at];
-        if (height == 2) {
-            kv_tree_fetch(descent->node, offsetof(struct kv_tree_node, nodes));
-        } else if (height == 1) {
+        if (height == 1) {
             kv_tree_fetch(descent->node, NODE_HEAD_BYTES);
+        } else if (height == 2) {
+            kv_tree_fetch(descent->node, offsetof(struct kv_tree_node, nodes));
         }
     }
 }
@@ -188,8 +204,12 @@ static void fetch_leaves(struct descent *descents, size_t n)
     for (const struct descent *descent = descents; descent < descents + n; descent++) {
         const struct kv_tree_node *leaf = descent->node;
 
-        for (unsigned i = 0; leaf->n > 0 && i < leaf->n + 8u; i += 8) {
-            __builtin_prefetch((const char *)leaf->prefixes + i * sizeof leaf->prefixes[0]);
+#pragma GCC unroll 8
+        for (unsigned i = 0; i < LEAF_SLOTS; i += 8) {
+            if (i % 16 == 0 && i >= leaf->n) {
+                break;
+            }
+            __builtin_prefetch((const char *)leaf->prefixes + (i + 8) * sizeof leaf->prefixes[0]);
         }
     }
     for (struct descent *descent = descents; descent < descents + n; descent++) {
@@ -241,7 +261,7 @@ static void fetch_records(struct descent *descents, size_t n)
             descent->at = descent->record ? kv_bits_nth(~descent->node->packed, descent->at)
                                           : fetch_row(descent->node, descent->key);
         }
-        descent->way = descent->way << POSITION_BITS | descent->at;
+        descent->hint->positions[0] = (uint8_t)descent->at;
         for (uint64_t at = 128; at < size + 63 && at < RECORD_BYTES_MAX; at += 64) {
             __builtin_prefetch((const char *)descent->record + at);
         }
@@ -251,6 +271,7 @@ static void fetch_records(struct descent *descents, size_t n)
 void kv_tree_prefetch_many(struct kv_tree *tree, const struct kv_slice *keys, size_t n_keys)
 {
     struct descent descents[KV_TREE_PREFETCH_KEYS];
+    uint32_t last_hash = UINT32_MAX;
     size_t n = 0;
 
     KV_ASSERT(n_keys <= KV_TREE_PREFETCH_KEYS);
@@ -261,19 +282,18 @@ void kv_tree_prefetch_many(struct kv_tree *tree, const struct kv_slice *keys, si
         __builtin_prefetch(keys[i].data);
     }
     for (size_t i = 0; i < n_keys; i++) {
-        const uint64_t hash = hash_of(keys[i]);
+        const uint32_t hash = hash_of(keys[i]);
+        struct kv_tree_hint *hint = &tree->hints[hash >> 16];
 
-        if (n == 0 || hash != descents[n - 1].hash) {
-            descents[n++] = (struct descent){.key = keys[i], .hash = hash, .node = tree->root};
+        if (hash != last_hash) {
+            hint->hash = (uint16_t)hash;
+            descents[n++] = (struct descent){.key = keys[i], .hint = hint, .node = tree->root};
         }
+        last_hash = hash;
     }
     for (unsigned height = tree->root->height; height > 0; height--) {
         descend(descents, n, height);
     }
     fetch_leaves(descents, n);
     fetch_records(descents, n);
-    for (struct descent *descent = descents; descent < descents + n; descent++) {
-        tree->hints[descent->hash % KV_TREE_HINTS] =
-            descent->hash >> WAY_BITS << WAY_BITS | descent->way;
-    }
 }

@@ -69,6 +69,22 @@ static inline unsigned kv_tree_width(const struct kv_tree_node *node)
     return (unsigned)node->n + node->n_packed;
 }
 
+/* Tells whether two runs of bytes are equal. For short keys a call of memcmp() costs more. */
+static inline bool kv_tree_same_bytes(const uint8_t *a, const uint8_t *b, size_t size)
+{
+    if (size >= 8) {
+        return kv_get_u64(a + size - 8) == kv_get_u64(b + size - 8) &&
+               kv_get_u64(a) == kv_get_u64(b) &&
+               (size <= 16 || (size <= 32 ? __builtin_memcmp(a + size / 2 - 8, b + size / 2 - 8, 16)
+                                          : __builtin_memcmp(a, b, size)) == 0);
+    }
+    if (size >= 4) {
+        return kv_get_u32(a + size - 4) == kv_get_u32(b + size - 4) &&
+               kv_get_u32(a) == kv_get_u32(b);
+    }
+    return size == 0 || (a[0] == b[0] && a[size / 2] == b[size / 2] && a[size - 1] == b[size - 1]);
+}
+
 /* Prefetches the first bytes of a node. */
 static inline void kv_tree_fetch(const struct kv_tree_node *node, size_t size)
 {

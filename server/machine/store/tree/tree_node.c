@@ -72,16 +72,12 @@ static void keep_common(struct kv_tree_node *node, struct kv_slice key, size_t s
  * look closer. */
 static int compare_skipped(const struct kv_tree_node *node, struct kv_slice key)
 {
-    const size_t n = key.size < node->skip ? key.size : node->skip;
     const uint8_t *common = common_of(node);
-    int order = 0;
 
-    /* Two words mostly show that the bytes are equal, for less than a call costs. */
-    if (n < 8 || n > 16 || kv_get_u64(key.data) != kv_get_u64(common) ||
-        kv_get_u64(key.data + n - 8) != kv_get_u64(common + n - 8)) {
-        order = n > 0 ? memcmp(key.data, common, n) : 0;
+    if (key.size >= node->skip && kv_tree_same_bytes(key.data, common, node->skip)) {
+        return 0;
     }
-    return order != 0 ? order : key.size < node->skip ? -1 : 0;
+    return kv_slice_compare(key, kv_slice_of(common, node->skip));
 }
 
 /* As compare_skipped() where that comes first: the few loose keys beside a pack share more than the
@@ -144,31 +140,43 @@ void kv_tree_extend_skip(struct kv_tree_node *node)
 /* Before the key comes into the node. */
 void kv_tree_admit_key(struct kv_tree_node *node, struct kv_slice key)
 {
-    size_t skip;
-
     if (!has_keys(node)) {
         keep_common(node, key, key.size < UINT16_MAX ? key.size : UINT16_MAX);
         return;
     }
-    skip = kv_tree_common_length(kv_slice_of(common_of(node), node->skip), key, node->skip);
-    if (skip < node->skip) {
-        set_skip(node, skip);
+    if (compare_skipped(node, key) != 0) {
+        set_skip(node,
+                 kv_tree_common_length(kv_slice_of(common_of(node), node->skip), key, node->skip));
     }
 }
 
-/* First of prefixes[low..n) that is not below `prefix`. The processor would guess every second
- * branch wrong, so a mask takes each step: gcc makes a branch of "?". */
+/* Skips `step` prefixes if the last of them is below `prefix`. The processor would guess every
+ * second branch wrong, so a mask takes the step: gcc makes a branch of "?". */
+static inline size_t
+skip_below(const struct kv_tree_node *node, size_t at, size_t step, uint64_t prefix)
+{
+    return at + (step & -(size_t)(node->prefixes[at + step - 1] < prefix));
+}
+
+/* First of prefixes[low..n) that is not below `prefix`. The first step leaves a power of two of
+ * candidates, so the other steps are constants. */
 static unsigned lower_bound(const struct kv_tree_node *node, unsigned low, uint64_t prefix)
 {
-    unsigned left = node->n - low;
+    const size_t n = node->n - low;
+    size_t at = low;
 
-    while (left > 1) {
-        unsigned half = left / 2;
-
-        low += half & -(unsigned)(node->prefixes[low + half - 1] < prefix);
-        left -= half;
+    if (n >= 16) {
+        at = n >= 32 ? skip_below(node, skip_below(node, at, n - 31, prefix), 16, prefix)
+                     : skip_below(node, at, n - 15, prefix);
+        at = skip_below(node, skip_below(node, at, 8, prefix), 4, prefix);
+    } else if (n >= 4) {
+        at = n >= 8 ? skip_below(node, skip_below(node, at, n - 7, prefix), 4, prefix)
+                    : skip_below(node, at, n - 3, prefix);
+    } else {
+        at = n >= 2 ? skip_below(node, at, n - 1, prefix) : at;
+        return (unsigned)(n >= 1 ? skip_below(node, at, 1, prefix) : at);
     }
-    return low + (left == 1 && node->prefixes[low] < prefix);
+    return (unsigned)skip_below(node, skip_below(node, at, 2, prefix), 1, prefix);
 }
 
 /* First record whose key is at or behind `key`; *ret_equal: it is that key. What the keys have in
@@ -177,8 +185,7 @@ static unsigned lower_bound(const struct kv_tree_node *node, unsigned low, uint6
 unsigned kv_tree_loose_index(const struct kv_tree_node *leaf, struct kv_slice key, bool *ret_equal)
 {
     uint64_t prefix = key.size > leaf->skip ? kv_tree_prefix(key, leaf->skip) : 0;
-    unsigned low = lower_bound(leaf, 0, prefix);
-    unsigned high = low;
+    unsigned low, high;
     int order;
 
     *ret_equal = false;
@@ -186,6 +193,7 @@ unsigned kv_tree_loose_index(const struct kv_tree_node *leaf, struct kv_slice ke
     if (order != 0) {
         return order < 0 ? 0 : leaf->n;
     }
+    low = high = lower_bound(leaf, 0, prefix);
     while (high < leaf->n && leaf->prefixes[high] == prefix) {
         high++;
     }
@@ -230,7 +238,7 @@ kv_tree_loose_candidates(const struct kv_tree_node *leaf, struct kv_slice key, u
     if (compare_beside_pack(leaf, key) != 0) {
         return 0;
     }
-    while (at < leaf->n && at < first + TIES_FETCHED && leaf->prefixes[at] == prefix) {
+    while (at < leaf->n && leaf->prefixes[at] == prefix && at < first + TIES_FETCHED) {
         at++;
     }
     return at - first;

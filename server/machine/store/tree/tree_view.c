@@ -16,6 +16,7 @@ static uint64_t rank(const struct kv_tree *tree, struct kv_slice key, bool is_th
 
     while (!kv_tree_is_leaf(node)) {
         at = kv_tree_child_position(node, key);
+#pragma GCC unroll 4
         for (unsigned i = 0; i < at; i++) {
             before += node->live[i];
         }
@@ -28,7 +29,7 @@ static uint64_t rank(const struct kv_tree *tree, struct kv_slice key, bool is_th
 
 uint64_t kv_tree_rank(const struct kv_tree *tree, struct kv_slice key)
 {
-    return rank(tree, key, false);
+    return key.size > 0 ? rank(tree, key, false) : 0;
 }
 
 uint64_t kv_tree_rank_of(const struct kv_tree *tree, struct kv_slice key)
@@ -42,14 +43,18 @@ static const struct kv_tree_node *nth_leaf(const struct kv_tree *tree, uint64_t 
     const struct kv_tree_node *node = tree->root;
     uint64_t left = *n;
 
+    KV_ASSERT(left < tree->live);
     for (unsigned height = node->height; height > 0; height--) {
         unsigned i = 0;
 
-        while (left >= node->live[i]) {
+#pragma GCC unroll 62
+        for (; i < INNER_CHILDREN - 1; i++) {
+            if (left < node->live[i]) {
+                break;
+            }
             left -= node->live[i];
-            i++;
-            KV_ASSERT(i < node->n);
         }
+        KV_ASSERT(i < node->n);
         node = node->nodes[i];
     }
     *n = left;
