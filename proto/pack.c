@@ -1,7 +1,11 @@
 /* One walk through a message's fields, compiled once for each mode. The recursion is as deep as the
- * message, as in protobuf-c. */
+ * message, as in protobuf-c.
+ *
+ * The walk is also compiled for each frequent message. With link-time optimization its descriptor
+ * is a constant, so the loop over the fields becomes one test for each field. */
 #include "proto/pack.h"
 
+#include "common/assert.h"
 #include "common/fiber.h"
 #include "proto/kv.pb-c.h"
 #include "proto/wire.h"
@@ -21,6 +25,7 @@ enum mode {
 struct writer {
     enum mode mode;
     bool has_steps; /* of a fiber: for the elements of lists, and for bytes */
+    bool is_frequent;
     uint8_t *to;
     size_t size;
     size_t room; /* at `to`, for MEASURE_AND_WRITE */
@@ -36,6 +41,37 @@ enum {
         1 << PROTOBUF_C_TYPE_STRING | 1 << PROTOBUF_C_TYPE_BYTES | 1 << PROTOBUF_C_TYPE_MESSAGE,
     WIDE = NUMBERS_64 | (sizeof(void *) == 8 ? DELIMITED : 0),
 };
+
+#define FREQUENT_COMMANDS(X) \
+    X(put) X(get) X(counter_add) X(zset_add) X(hash_set) X(list_push) X(list_pop) X(set_add)
+#define FREQUENT_RESULTS(X) X(put_result) X(get_result) X(count_result) X(counter_result)
+#define FREQUENT_PARTS(X) X(session_stamp) X(key_value) X(hash_field) X(zset_member)
+#define FREQUENT_MESSAGES(X) FREQUENT_COMMANDS(X) FREQUENT_RESULTS(X) FREQUENT_PARTS(X)
+
+#define DECLARE(name)                                                                     \
+    __attribute__((noinline)) static size_t size_##name(const ProtobufCMessage *message); \
+    __attribute__((noinline)) static size_t pack_##name(const ProtobufCMessage *message,  \
+                                                        uint8_t *to);
+FREQUENT_MESSAGES(DECLARE)
+
+/* Counts or writes a nested message of that type. Returns its size. */
+INLINED size_t put_inner(const struct writer *writer,
+                         const ProtobufCMessageDescriptor *type,
+                         const ProtobufCMessage *message,
+                         uint8_t *to)
+{
+#define SIZE(name) writer->is_frequent &&type == &kv__##name##__descriptor ? size_##name(message):
+#define PACK(name) \
+    writer->is_frequent &&type == &kv__##name##__descriptor ? pack_##name(message, to):
+    if (writer->has_steps) {
+        return writer->mode == WRITE ? kv_proto_pack_in_steps(message, to)
+                                     : kv_proto_size_in_steps(message);
+    }
+    if (writer->mode == WRITE) {
+        return FREQUENT_MESSAGES(PACK) kv_proto_pack(message, to);
+    }
+    return FREQUENT_MESSAGES(SIZE) kv_proto_size(message);
+}
 
 INLINED void put_number(struct writer *writer, uint64_t value)
 {
@@ -80,8 +116,11 @@ INLINED size_t put_filling(const struct writer *writer, const ProtobufCMessage *
 }
 
 /* is_last: of a list, or in none. */
-INLINED void
-put_message(struct writer *writer, uint32_t id, const ProtobufCMessage *message, bool is_last)
+INLINED void put_message(struct writer *writer,
+                         uint32_t id,
+                         const ProtobufCMessageDescriptor *type,
+                         const ProtobufCMessage *message,
+                         bool is_last)
 {
     size_t size;
 
@@ -94,14 +133,14 @@ put_message(struct writer *writer, uint32_t id, const ProtobufCMessage *message,
         /* Most lengths take one byte; a longer one moves the message. */
         uint8_t *at = writer->to + writer->size;
 
-        size = (writer->has_steps ? kv_proto_pack_in_steps : kv_proto_pack)(message, at + 1);
+        size = put_inner(writer, type, message, at + 1);
         if (size >= 0x80) {
             memmove(at + kv_varint_size(size), at + 1, size);
         }
     } else if (writer->mode == MEASURE_AND_WRITE && is_last) {
         size = put_filling(writer, message);
     } else {
-        size = (writer->has_steps ? kv_proto_size_in_steps : kv_proto_size)(message);
+        size = put_inner(writer, type, message, NULL);
     }
     put_number(writer, size);
     if (writer->mode == MEASURE_AND_WRITE && !is_last) {
@@ -156,7 +195,7 @@ put_single(struct writer *writer, const ProtobufCFieldDescriptor *field, const v
         return put_scalar(writer, field->id, field->type, value);
     }
     if (*message) {
-        put_message(writer, field->id, *message, true);
+        put_message(writer, field->id, field->descriptor, *message, true);
     }
     return true;
 }
@@ -173,7 +212,11 @@ INLINED bool put_repeated(struct writer *writer,
         if (field->type == PROTOBUF_C_TYPE_BYTES) {
             put_bytes(writer, field->id, (const ProtobufCBinaryData *)array + i);
         } else if (field->type == PROTOBUF_C_TYPE_MESSAGE) {
-            put_message(writer, field->id, ((const ProtobufCMessage *const *)array)[i], i + 1 == n);
+            put_message(writer,
+                        field->id,
+                        field->descriptor,
+                        ((const ProtobufCMessage *const *)array)[i],
+                        i + 1 == n);
         } else {
             return false;
         }
@@ -186,74 +229,125 @@ INLINED bool is_zero(ProtobufCType type, const void *value)
     return WIDE >> type & 1 ? *(const uint64_t *)value == 0 : *(const uint32_t *)value == 0;
 }
 
-/* Returns false for a message that is left to protobuf-c. */
-INLINED bool put_fields(struct writer *writer, const ProtobufCMessage *message)
+INLINED bool put_field(struct writer *writer,
+                       const ProtobufCFieldDescriptor *field,
+                       const ProtobufCMessage *message)
 {
-    const ProtobufCMessageDescriptor *type = message->descriptor;
-    const ProtobufCFieldDescriptor *field = type->fields;
+    const void *value = (const char *)message + field->offset;
+    const void *quantifier = (const char *)message + field->quantifier_offset;
 
-    for (unsigned left = type->n_fields; left > 0; left--, field++) {
-        const void *value = (const char *)message + field->offset;
-        const void *quantifier = (const char *)message + field->quantifier_offset;
-
-        if (field->quantifier_offset == 0) {
-            if (is_zero(field->type, value)) {
-                continue;
-            }
-        } else if (field->label == PROTOBUF_C_LABEL_REPEATED) {
-            if (!put_repeated(writer, field, *(void *const *)value, *(const size_t *)quantifier)) {
-                return false;
-            }
-            continue;
-        } else if (type == &kv__request__descriptor || type == &kv__reply__descriptor) {
-            /* All members are messages at one place, and no field follows them. */
-            if (*(const uint32_t *)quantifier != 0 && *(void *const *)value) {
-                put_message(writer, *(const uint32_t *)quantifier, *(void *const *)value, true);
-            }
-            break;
-        } else if (*(const uint32_t *)quantifier != field->id) {
-            continue;
+    if (field->quantifier_offset == 0) {
+        if (is_zero(field->type, value)) {
+            return true;
         }
-        if (!put_single(writer, field, value)) {
+    } else if (field->label == PROTOBUF_C_LABEL_REPEATED) {
+        return put_repeated(writer, field, *(void *const *)value, *(const size_t *)quantifier);
+    } else if (*(const uint32_t *)quantifier != field->id) {
+        return true;
+    }
+    return put_single(writer, field, value);
+}
+
+/* The oneof of a request or a reply follows so many fields. Its members are messages at one place,
+ * and no field follows them. */
+enum { REQUEST_FIELDS = 7, REPLY_FIELDS = 5 };
+
+/* Returns false for a message that is left to protobuf-c. */
+INLINED bool put_fields(struct writer *writer,
+                        const ProtobufCMessageDescriptor *type,
+                        const ProtobufCMessage *message)
+{
+    const ProtobufCFieldDescriptor *fields = type->fields;
+    const size_t n = type == &kv__request__descriptor ? REQUEST_FIELDS
+                     : type == &kv__reply__descriptor ? REPLY_FIELDS
+                                                      : type->n_fields;
+
+#pragma GCC unroll 32
+    for (size_t i = 0; i < n; i++) {
+        if (!put_field(writer, &fields[i], message)) {
             return false;
+        }
+    }
+    if (n < type->n_fields) {
+        const char *bytes = (const char *)message;
+        const uint32_t id = *(const uint32_t *)(bytes + fields[n].quantifier_offset);
+        const ProtobufCMessage *member = *(void *const *)(bytes + fields[n].offset);
+
+        KV_ASSERT(fields[n].flags & PROTOBUF_C_FIELD_FLAG_ONEOF);
+        if (id != 0 && member) {
+            put_message(writer, id, member->descriptor, member, true);
         }
     }
     return message->n_unknown_fields == 0;
 }
 
+/* Counts or writes a whole message. Returns its size. */
+INLINED size_t put_all(struct writer writer,
+                       const ProtobufCMessageDescriptor *type,
+                       const ProtobufCMessage *message)
+{
+    if (put_fields(&writer, type, message)) {
+        return writer.size;
+    }
+    return writer.mode == COUNT ? protobuf_c_message_get_packed_size(message)
+                                : protobuf_c_message_pack(message, writer.to);
+}
+
+#define DEFINE_FOR(name, type, frequent)                                                          \
+    __attribute__((noinline)) static size_t size_##name(const ProtobufCMessage *message)          \
+    {                                                                                             \
+        return put_all((struct writer){.mode = COUNT, .is_frequent = (frequent)}, type, message); \
+    }                                                                                             \
+    __attribute__((noinline)) static size_t pack_##name(const ProtobufCMessage *message,          \
+                                                        uint8_t *to)                              \
+    {                                                                                             \
+        return put_all(                                                                           \
+            (struct writer){.mode = WRITE, .is_frequent = (frequent), .to = to}, type, message);  \
+    }
+#define DEFINE(name) DEFINE_FOR(name, &kv__##name##__descriptor, true)
+FREQUENT_MESSAGES(DEFINE)
+DEFINE(request)
+DEFINE(reply)
+DEFINE_FOR(any, message->descriptor, false)
+
 size_t kv_proto_size(const ProtobufCMessage *message)
 {
-    struct writer writer = {.mode = COUNT};
-
-    return put_fields(&writer, message) ? writer.size : protobuf_c_message_get_packed_size(message);
+    return message->descriptor == &kv__request__descriptor ? size_request(message)
+           : message->descriptor == &kv__reply__descriptor ? size_reply(message)
+           : message->descriptor == &kv__put__descriptor   ? size_put(message)
+                                                           : size_any(message);
 }
 
 size_t kv_proto_pack(const ProtobufCMessage *message, uint8_t *to)
 {
-    struct writer writer = {.mode = WRITE, .to = to};
-
-    return put_fields(&writer, message) ? writer.size : protobuf_c_message_pack(message, to);
+    return message->descriptor == &kv__request__descriptor ? pack_request(message, to)
+           : message->descriptor == &kv__reply__descriptor ? pack_reply(message, to)
+           : message->descriptor == &kv__put__descriptor   ? pack_put(message, to)
+                                                           : pack_any(message, to);
 }
 
 size_t kv_proto_pack_large(const ProtobufCMessage *message, size_t room, uint8_t *to)
 {
     struct writer writer = {.mode = MEASURE_AND_WRITE, .to = to, .room = room};
 
-    return put_fields(&writer, message) ? writer.size : protobuf_c_message_pack(message, to);
+    return put_all(writer, message->descriptor, message);
 }
 
 size_t kv_proto_size_in_steps(const ProtobufCMessage *message)
 {
     struct writer writer = {.mode = COUNT, .has_steps = true};
 
-    return put_fields(&writer, message) ? writer.size : protobuf_c_message_get_packed_size(message);
+    /* A put has no list, and so no steps. */
+    return message->descriptor == &kv__put__descriptor
+               ? size_put(message)
+               : put_all(writer, message->descriptor, message);
 }
 
 size_t kv_proto_pack_in_steps(const ProtobufCMessage *message, uint8_t *to)
 {
     struct writer writer = {.mode = WRITE, .has_steps = true, .to = to};
 
-    return put_fields(&writer, message) ? writer.size : protobuf_c_message_pack(message, to);
+    return put_all(writer, message->descriptor, message);
 }
 
 struct kv_slice kv_proto_pack_in(struct kv_arena *arena, const ProtobufCMessage *message)

@@ -17,7 +17,7 @@ enum { KV_VARINT_BYTES_MAX = 10 };
 
 static inline size_t kv_varint_size(uint64_t value)
 {
-    return value < 0x80 ? 1 : (size_t)(70 - __builtin_clzll(value)) / 7;
+    return value < 0x80 ? 1 : (70 - (unsigned)__builtin_clzll(value)) * 37 >> 8; /* divided by 7 */
 }
 
 static inline uint8_t *kv_varint_put(uint8_t *to, uint64_t value)

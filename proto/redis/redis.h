@@ -398,14 +398,12 @@ void kv_redis_begin_piece(const struct kv_redis_call *call);
 
 enum { KV_REDIS_PACKED_ROOM_BYTES = 128 };
 
-/* What the log holds of a request, in the arena; data NULL: no memory. */
-struct kv_slice kv_redis_pack(const Kv__Request *request, struct kv_arena *arena);
 /* Packs a request without the fields that it gets when it goes, in steps of a fiber. The arena has
  * KV_REDIS_PACKED_ROOM_BYTES for them on either side. A command that fits no entry of the log has
  * only a size. Size 0: no memory. may_compress: as Txn.compressed. */
 struct kv_slice
 kv_redis_pack_command(const Kv__Request *request, bool may_compress, struct kv_arena *arena);
-/* Puts the other fields of the request before that result. Returns what kv_redis_pack() would. */
+/* Puts the other fields of the request before that result. Returns the packed request. */
 struct kv_slice kv_redis_pack_rest(const Kv__Request *request, struct kv_slice command);
 
 #endif

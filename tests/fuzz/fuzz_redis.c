@@ -3,6 +3,7 @@
  * without users, as root, as a user with few rights, as a stranger and on a shard. An input that
  * begins as an RDB file goes to rdb.h instead. */
 #include "common/assert.h"
+#include "proto/pack.h"
 #include "proto/redis/access.h"
 #include "proto/redis/shards.h"
 #include "tests/fuzz/rdb.h"
@@ -55,7 +56,7 @@ static void converse(struct kv_redis_call *call, struct kv_redis_out *out)
         Kv__Reply reply = KV__REPLY__INIT;
 
         KV_ASSERT(steps <= call->n_words + 2);
-        KV_ASSERT(kv_redis_pack(call->request, call->arena).data);
+        KV_ASSERT(kv_proto_pack_in(call->arena, &call->request->base).data);
         if (call->request->command_case == KV__REQUEST__COMMAND_USER_LIST) {
             reply.code = call->n_words % 2 ? KV__CODE__NOT_FOUND : KV__CODE__OK;
             reply.user_list = &list;

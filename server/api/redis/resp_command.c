@@ -50,7 +50,7 @@ static void pack(const struct kv_pipeline_command *command, struct kv_decoded_re
     const struct kv_slice packed = call->packed_command;
 
     if (packed.size == 0) {
-        decoded->bytes = kv_redis_pack(call->request, &command->request.batch->arena);
+        decoded->bytes = kv_proto_pack_in(&command->request.batch->arena, &call->request->base);
     } else if (packed.data) {
         decoded->bytes = kv_redis_pack_rest(call->request, packed);
         decoded->identity_room = packed.data + packed.size;

@@ -1,4 +1,5 @@
 /* From words to a request and from its reply to an answer; transactions; the order of the table. */
+#include "proto/pack.h"
 #include "proto/redis/command.h"
 #include "tests/support/c/redis_rig.h"
 
@@ -308,7 +309,7 @@ static void test_pack(void **state)
 
         request->session = i % 2 ? &stamp : NULL;
         size = kv__request__pack(request, expected);
-        packed = kv_redis_pack(request, &rig->arena);
+        packed = kv_proto_pack_in(&rig->arena, &request->base);
         assert_int_equal(packed.size, size);
         assert_memory_equal(packed.data, expected, size);
         packed = kv_redis_pack_rest(request, kv_redis_pack_command(request, false, &rig->arena));
