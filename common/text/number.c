@@ -1,7 +1,5 @@
 #include "common/text/number.h"
 
-#include <string.h>
-
 bool kv_int64_parse(struct kv_slice text, int64_t *ret_value)
 {
     const bool is_negative = text.size > 0 && text.data[0] == '-';
@@ -32,17 +30,18 @@ bool kv_int64_parse(struct kv_slice text, int64_t *ret_value)
 
 size_t kv_int64_format(int64_t value, char text[KV_INT64_DIGITS_MAX])
 {
-    char digits[KV_INT64_DIGITS_MAX];
     uint64_t rest = value < 0 ? 0 - (uint64_t)value : (uint64_t)value;
-    size_t at = sizeof digits;
+    size_t size = 1 + (value < 0);
+    char *digit;
 
-    do {
-        digits[--at] = (char)('0' + rest % 10);
-        rest /= 10;
-    } while (rest > 0);
-    if (value < 0) {
-        digits[--at] = '-';
+    /* 10^19 is above any `rest`, and fits 64 bits. */
+    for (uint64_t power = 10; rest >= power; power *= 10) {
+        size++;
     }
-    memcpy(text, digits + at, sizeof digits - at);
-    return sizeof digits - at;
+    text[0] = '-';
+    for (digit = text + size - 1; rest >= 10; rest /= 10) {
+        *digit-- = (char)('0' + rest % 10);
+    }
+    *digit = (char)('0' + rest);
+    return size;
 }

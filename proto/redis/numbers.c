@@ -11,12 +11,46 @@
 /* Clients in Go write scores without an exponent: the greatest has 309 digits. */
 enum { NUMBER_BYTES_MAX = 255, SCORE_BYTES_MAX = 1100 };
 
+/* Reads digits with at most one point. The digits and the power of ten are exact doubles, so their
+ * quotient is rounded correctly. False: the word has another form. */
+static bool parse_short(struct kv_slice word, double *ret_value)
+{
+    enum { EXACT_DIGITS = 15 };
+    const bool is_negative = word.size > 0 && word.data[0] == '-';
+    size_t point = 0;
+    int64_t digits = 0;
+    double scale = is_negative ? -1 : 1;
+
+    if (word.size <= is_negative || word.size > EXACT_DIGITS) {
+        return false;
+    }
+    for (size_t at = is_negative; at < word.size; at++) {
+        const unsigned digit = (unsigned)word.data[at] - '0';
+
+        if (digit <= 9) {
+            digits = digits * 10 + digit;
+        } else if (word.data[at] == '.' && point == 0 && at > is_negative) {
+            point = at;
+        } else {
+            return false;
+        }
+    }
+    for (size_t at = point + 1; point > 0 && at < word.size; at++) {
+        scale *= 10;
+    }
+    *ret_value = (double)digits / scale;
+    return true;
+}
+
 static bool parse(struct kv_slice word, size_t bytes_max, double *ret_value)
 {
     char text[SCORE_BYTES_MAX + 1];
     char *end;
     double value;
 
+    if (parse_short(word, ret_value)) {
+        return true;
+    }
     if (word.size == 0 || word.size > bytes_max || word.data[0] == ' ' ||
         (word.data[0] >= '\t' && word.data[0] <= '\r')) {
         return false;

@@ -8,6 +8,8 @@
 enum {
     TYPE_BYTES = 1, /* '*' or '$' */
     CRLF_BYTES = 2,
+    SHORT_HEAD_BYTES = 7, /* read_short_head() looks at so many */
+    SHORT_WORDS_MAX = 32,
 };
 
 /* ---------------------------------------------------------------- arrays */
@@ -34,21 +36,37 @@ static int64_t read_any_head(struct kv_slice in, size_t at, int64_t *ret_number,
     return TYPE_BYTES + (end - start) + CRLF_BYTES;
 }
 
-/* The same, and faster for the one or two digits that most heads have. */
+/* The same for a number from 1 to 99,999 of a head at p. Returns 0 for anything else. */
+static inline size_t read_short_head(const uint8_t *p, size_t *ret_number)
+{
+    size_t number = (size_t)p[TYPE_BYTES] - '0';
+
+    if (number - 1 >= 9) {
+        return 0;
+    }
+#pragma GCC unroll 8
+    for (size_t at = TYPE_BYTES + 1; at < SHORT_HEAD_BYTES; at++) {
+        if (p[at] == '\r') {
+            *ret_number = number;
+            return at + CRLF_BYTES;
+        }
+        if ((size_t)p[at] - '0' > 9) {
+            break;
+        }
+        number = number * 10 + p[at] - '0';
+    }
+    return 0;
+}
+
 static inline int64_t
 read_head(struct kv_slice in, size_t at, int64_t *ret_number, bool *ret_too_long)
 {
-    const uint8_t *p = in.data + at + TYPE_BYTES;
+    size_t number = 0;
+    const size_t size =
+        in.size - at > SHORT_HEAD_BYTES ? read_short_head(in.data + at, &number) : 0;
 
-    if (in.size - at >= TYPE_BYTES + 2 + CRLF_BYTES && p[0] >= '1' && p[0] <= '9') {
-        const int n = p[1] >= '0' && p[1] <= '9' ? 2 : 1;
-
-        if (p[n] == '\r') {
-            *ret_number = n == 1 ? p[0] - '0' : (p[0] - '0') * 10 + p[1] - '0';
-            return TYPE_BYTES + n + CRLF_BYTES;
-        }
-    }
-    return read_any_head(in, at, ret_number, ret_too_long);
+    *ret_number = (int64_t)number;
+    return size > 0 ? (int64_t)size : read_any_head(in, at, ret_number, ret_too_long);
 }
 
 /* The head of the array, once. Returns as read_head(). */
@@ -187,6 +205,40 @@ static void split_array(const uint8_t *bytes, struct kv_redis_words *words)
     }
 }
 
+/* Reads a whole array of few, short words in one pass. Returns its size, or 0 for anything else. */
+static size_t
+read_short_array(struct kv_slice in, struct kv_arena *arena, struct kv_redis_words *ret_words)
+{
+    struct kv_slice found[SHORT_WORDS_MAX], *words;
+    size_t n = 0;
+    size_t at = in.size >= SHORT_HEAD_BYTES && in.data[0] == '*' ? read_short_head(in.data, &n) : 0;
+    uint8_t *bytes;
+
+    if (at == 0 || n > SHORT_WORDS_MAX) {
+        return 0;
+    }
+    for (size_t i = 0, head, size; i < n; i++) {
+        if (at + SHORT_HEAD_BYTES > in.size || in.data[at] != '$' ||
+            (head = read_short_head(in.data + at, &size)) == 0) {
+            return 0;
+        }
+        found[i] = (struct kv_slice){in.data + at + head, size};
+        at += head + size + CRLF_BYTES;
+    }
+    words = at <= in.size ? kv_arena_alloc(arena, (n + 1) * sizeof *words + at) : NULL;
+    if (!words) {
+        return 0;
+    }
+    bytes = (uint8_t *)(words + n + 1);
+    for (size_t i = 0; i < n; i++) {
+        words[i] = (struct kv_slice){bytes + (found[i].data - in.data), found[i].size};
+    }
+    *ret_words = (struct kv_redis_words){.words = words, .n = (uint32_t)n, .bytes = {bytes, at}};
+    memcpy(bytes, in.data, at);
+    return at;
+}
+_Static_assert(SHORT_WORDS_MAX * 100100ull < KV_COPY_BYTES_MAX, "a short array is copied");
+
 /* ---------------------------------------------------------------- lines */
 
 /* Returns the size of the line with its end, or 0. */
@@ -290,20 +342,17 @@ static int split_line(uint8_t *line, size_t size, struct kv_redis_words *words)
 
 /* ---------------------------------------------------------------- both */
 
-int64_t kv_redis_read(struct kv_redis_reader *reader,
-                      struct kv_slice in,
-                      struct kv_arena *arena,
-                      struct kv_redis_words *ret_words,
-                      struct kv_error *ret_error)
+static int64_t read_any(struct kv_redis_reader *reader,
+                        struct kv_slice in,
+                        struct kv_arena *arena,
+                        struct kv_redis_words *ret_words,
+                        struct kv_error *ret_error)
 {
-    const bool is_line = in.size > 0 && in.data[0] != '*';
+    const bool is_line = in.data[0] != '*';
     int64_t size = 0;
     size_t room;
     uint8_t *bytes;
 
-    if (in.size == 0) {
-        return 0;
-    }
     if (!reader->skips) {
         size = is_line ? measure_line(reader, in, ret_error) : measure_array(reader, in, ret_error);
     }
@@ -331,4 +380,18 @@ int64_t kv_redis_read(struct kv_redis_reader *reader,
         return kv_error_set(ret_error, KV_INVALID, "Protocol error: unbalanced quotes in request");
     }
     return size;
+}
+
+int64_t kv_redis_read(struct kv_redis_reader *reader,
+                      struct kv_slice in,
+                      struct kv_arena *arena,
+                      struct kv_redis_words *ret_words,
+                      struct kv_error *ret_error)
+{
+    const size_t size = reader->at == 0 && !reader->skips && !reader->is_stranger
+                            ? read_short_array(in, arena, ret_words)
+                            : 0;
+
+    return size > 0 || in.size == 0 ? (int64_t)size
+                                    : read_any(reader, in, arena, ret_words, ret_error);
 }

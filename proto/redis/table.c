@@ -88,7 +88,12 @@ const struct kv_redis_command *kv_redis_command_find(struct kv_slice name)
 
 bool kv_redis_word_is(struct kv_slice word, const char *name)
 {
-    return compare(word, name) == 0;
+    for (size_t i = 0; i < word.size; i++) {
+        if (small_letter(word.data[i]) != (uint8_t)name[i] || name[i] == '\0') {
+            return false;
+        }
+    }
+    return name[word.size] == '\0';
 }
 
 const struct kv_redis_command *kv_redis_command_at(size_t row)

@@ -124,6 +124,7 @@ void kv_redis_logs_note(const struct kv_redis_call *call, uint64_t duration_us, 
     for (uint32_t i = 0; i < call->n_words; i++) {
         values[KV_REDIS_LOG_REQUESTS] += call->words[i].size;
     }
+#pragma GCC unroll 4
     for (size_t i = 0; i < KV_REDIS_LOGS; i++) {
         struct kv_redis_log *log = &call->host->logs[i];
         const int64_t threshold = atomic_load_explicit(&log->threshold, memory_order_relaxed);

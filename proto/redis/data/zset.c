@@ -21,7 +21,8 @@ static uint32_t read_add_options(struct kv_redis_call *call)
     const size_t n = sizeof names / sizeof names[0];
 
     for (uint32_t i = 2; i < call->n_words; i++) {
-        size_t option = 0;
+        /* Most words are scores. */
+        size_t option = call->words[i].size > 0 && call->words[i].data[0] <= '9' ? n : 0;
 
         while (option < n && !kv_redis_is(call, i, names[option])) {
             option++;
