@@ -48,7 +48,7 @@ void kv_arena_reset(struct kv_arena *arena)
 {
     struct kv_arena_chunk *first = arena->chunks;
 
-    if (!first) {
+    if (!first || (arena->next == first->data && !first->older && !first->adopted)) {
         return;
     }
     /* The oldest one has the usual size; larger ones are not worth keeping. */

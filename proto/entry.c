@@ -91,10 +91,11 @@ int kv_entry_read_request(struct kv_entry_reader *reader, struct kv_slice *ret_r
         return KV_INVALID;
     }
     /* Each request begins where the last one ends, so each miss of the cache would wait alone. */
-    for (size_t at = 0;
-         at < length && at < PREFETCH_BYTES_MAX && PREFETCH_AHEAD_BYTES + at < rest.size;
+    for (size_t at = PREFETCH_AHEAD_BYTES,
+                end = kv_min_size(at + kv_min_size(length, PREFETCH_BYTES_MAX), rest.size);
+         at < end;
          at += 64) {
-        __builtin_prefetch(rest.data + PREFETCH_AHEAD_BYTES + at);
+        __builtin_prefetch(rest.data + at);
     }
     *ret_request = kv_slice_of(rest.data, (size_t)length);
     reader->rest = kv_slice_after(rest, (size_t)length);

@@ -33,7 +33,7 @@ void kv_node_route_write(struct kv_node *node, struct kv_op *op)
         kv_node_move(node, op, KV_OP_READ);
         return;
     }
-    if (op->listener) {
+    if (op->listener && !kv_dlist_is_empty(&op->listener->noops)) {
         (void)kv_node_log_noops(node, op);
     }
     kv_node_queue_write(node, op);

@@ -18,18 +18,24 @@ enum { LONG_WRITE_MS = 60000, EXPIRE_INTERVAL_MS = 20, EXPIRE_TURN_OPS = 8192 };
 /* The listener counts its writes that wait, and its subscriptions that are not live. */
 static void count(const struct kv_op *op, size_t more)
 {
-    if (op->listener && op->cls == KV_COMMAND_WRITE) {
-        op->listener->n_writes += more;
-        op->listener->n_held += op->state == KV_OP_HELD ? (unsigned)more : 0;
+    struct kv_listener *listener = op->listener;
+    const enum kv_command_class cls = op->cls;
+    const unsigned state = op->state;
+
+    if (cls == KV_COMMAND_READ || !listener) {
+        return;
     }
-    if (op->listener && op->state == KV_OP_QUEUED) {
-        op->listener->n_queued += more;
+    if (cls == KV_COMMAND_WRITE) {
+        listener->n_writes += more;
+    } else if (cls == KV_COMMAND_SUBSCRIBE && state != KV_OP_LIVE) {
+        listener->n_not_live += more;
     }
-    if (op->listener && op->state == KV_OP_LARGE) {
-        op->listener->n_large += more;
-    }
-    if (op->listener && op->cls == KV_COMMAND_SUBSCRIBE && op->state != KV_OP_LIVE) {
-        op->listener->n_not_live += more;
+    if (state == KV_OP_QUEUED) {
+        listener->n_queued += more;
+    } else if (state == KV_OP_LARGE) {
+        listener->n_large += more;
+    } else if (state == KV_OP_HELD && cls == KV_COMMAND_WRITE) {
+        listener->n_held += (unsigned)more;
     }
 }
 

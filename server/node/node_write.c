@@ -649,6 +649,7 @@ static bool is_slice_over(struct kv_node *node, struct kv_slice request)
 struct group {
     size_t n, next;
     const Kv__Request *decoded[KV_PREFETCH_REQUESTS]; /* in the node's arena; NULL: not yet */
+    struct kv_slice bytes[KV_PREFETCH_REQUESTS];
 };
 
 static struct kv_op *op_at(const struct kv_proposal *proposal, size_t slot)
@@ -656,12 +657,12 @@ static struct kv_op *op_at(const struct kv_proposal *proposal, size_t slot)
     return slot < proposal->n_slots ? proposal->slots[slot] : NULL;
 }
 
-/* Prefetches for the request `bytes` and those after it, and decodes the small ones that have no
+/* Reads the requests after `bytes`, prefetches for all, and decodes the small ones that have no
  * op. A large one ends the group. An op can end in a pause, so the group keeps nothing of it. */
 static void begin_group(struct kv_node *node,
                         const struct kv_proposal *proposal,
                         struct kv_slice bytes,
-                        struct kv_entry_reader after,
+                        struct kv_entry_reader *after,
                         struct group *ret_group)
 {
     const Kv__Request *requests[KV_PREFETCH_REQUESTS];
@@ -679,9 +680,10 @@ static void begin_group(struct kv_node *node,
         if (op || decoded) {
             requests[n_requests++] = op ? op->request : decoded;
         }
+        ret_group->bytes[n] = bytes;
         ret_group->decoded[n++] = decoded;
     } while (n < KV_PREFETCH_REQUESTS && bytes.size <= SMALL_BYTES &&
-             kv_entry_read_request(&after, &bytes) == 1);
+             kv_entry_read_request(after, &bytes) == 1);
     ret_group->n = n;
     ret_group->next = 0;
     kv_machine_prefetch(node->machine, requests, n_requests);
@@ -708,20 +710,21 @@ static bool apply_command(struct kv_node *node,
     } else if (!begin_entry(node, index, data, &reader)) {
         return true;
     }
-    while (kv_entry_read_request(&reader, &request) == 1) {
+    while (group.next < group.n || kv_entry_read_request(&reader, &request) == 1) {
         const uint32_t i = applying->slot;
 
         kv_apply_mark_set(node->mark, index, i + 1);
         if (group.next == group.n) {
-            begin_group(node, proposal, request, reader, &group);
+            begin_group(node, proposal, request, &reader, &group);
         }
+        request = group.bytes[group.next];
         applying->slot++;
         if (execute(
                 node, op_at(proposal, i), group.decoded[group.next++], request, proposal->term)) {
             proposal->slots[i] = NULL;
         }
-        if (is_slice_over(node, request) && reader.rest.size > 0) {
-            applying->rest_bytes = reader.rest.size;
+        if (is_slice_over(node, request) && request.data + request.size < data.data + data.size) {
+            applying->rest_bytes = data.size - (size_t)(request.data + request.size - data.data);
             kv_watch_note(node);
             return false;
         }

@@ -16,6 +16,8 @@ enum {
     USERS_WAIT_MS = 3000,
     /* Txn.reply_limit is of this version of the machine. */
     GROUPS_VERSION = 8,
+    /* Of output, which may count against the budget only at the end of the turn. */
+    UNACCOUNTED_BYTES_MAX = 4096,
     /* Of a packed write, which fits an entry of the log with its header. */
     WRITE_BYTES_MAX = (KV_REQUEST_BYTES_MAX + KV_ENTRY_BYTES_MAX) / 2,
 };
@@ -618,6 +620,16 @@ void kv_pipeline_receive(struct kv_conn *conn, struct kv_net_answer *answer, str
     }
 }
 
+/* Tells whether a further small answer needs no wake(): the connection will be flushed in this
+ * turn, which accounts for its buffers, and no command waits for the answer. */
+static bool is_within_run(const struct kv_conn *conn)
+{
+    return conn->dirty && !conn->write_under_way && !conn->is_busy &&
+           conn->out.small.size < UNACCOUNTED_BYTES_MAX && conn->out.n_large == 0 &&
+           !kv_pipeline_holds_answers(conn) && !kv_pipeline_has_queued(conn) &&
+           !kv_pipeline_of(conn)->closes;
+}
+
 void kv_pipeline_done(struct kv_conn *conn, struct kv_net_request *request)
 {
     struct kv_pipeline *pipeline = kv_pipeline_of(conn);
@@ -639,7 +651,7 @@ void kv_pipeline_done(struct kv_conn *conn, struct kv_net_request *request)
         status = kv_answer_order_end(&pipeline->order, request->id, is_open ? &conn->out : NULL);
         report_turn(conn);
     }
-    if (is_open) {
+    if (is_open && (status != 0 || !is_within_run(conn))) {
         wake(conn, status);
     }
 }
