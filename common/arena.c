@@ -1,6 +1,7 @@
 #include "common/arena.h"
 
 #include "common/fiber.h"
+#include "common/inline.h"
 
 #include <protobuf-c/protobuf-c.h>
 #include <stdlib.h>
@@ -44,13 +45,10 @@ void kv_arena_deinit(struct kv_arena *arena)
     kv_arena_init_small(arena, arena->max_bytes, arena->chunk_bytes);
 }
 
-void kv_arena_reset(struct kv_arena *arena)
+static KV_APART void keep_oldest_chunk(struct kv_arena *arena)
 {
     struct kv_arena_chunk *first = arena->chunks;
 
-    if (!first || (arena->next == first->data && !first->older && !first->adopted)) {
-        return;
-    }
     /* The oldest one has the usual size; larger ones are not worth keeping. */
     while (first->older) {
         struct kv_arena_chunk *older = first->older;
@@ -66,6 +64,17 @@ void kv_arena_reset(struct kv_arena *arena)
     arena->next = first->data;
     arena->end = first->data + first->size;
     arena->used_bytes = first->size;
+}
+
+KV_INLINE void kv_arena_reset(struct kv_arena *arena)
+{
+    struct kv_arena_chunk *chunk = arena->chunks;
+
+    if (chunk && (chunk->older || chunk->adopted)) {
+        keep_oldest_chunk(arena);
+    } else if (chunk) {
+        arena->next = chunk->data;
+    }
 }
 
 void kv_arena_rewind(struct kv_arena *arena, const struct kv_arena *former)
@@ -105,7 +114,7 @@ __attribute__((noinline)) static void *alloc_in_new_chunk(struct kv_arena *arena
     return chunk->data;
 }
 
-void *kv_arena_alloc(struct kv_arena *arena, size_t size)
+KV_INLINE void *kv_arena_alloc(struct kv_arena *arena, size_t size)
 {
     uint8_t *memory = arena->next;
 

@@ -1,12 +1,13 @@
 #include "common/bytes.h"
 
 #include "common/assert.h"
+#include "common/inline.h"
 #include "common/limits.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-struct kv_slice kv_slice_of(const void *data, size_t size)
+KV_INLINE struct kv_slice kv_slice_of(const void *data, size_t size)
 {
     return (struct kv_slice){data, size};
 }

@@ -1,6 +1,7 @@
 #include "proto/commands.h"
 
 #include "common/assert.h"
+#include "common/inline.h"
 #include "common/limits.h"
 
 #include <stddef.h>
@@ -113,7 +114,7 @@ static bool is_any(const Kv__Request *request, const struct question *question)
 
 /* ---------------------------------------------------------------- the answers */
 
-enum kv_command_class kv_command_classify(const Kv__Request *request)
+static KV_APART enum kv_command_class classify(const Kv__Request *request)
 {
     switch ((enum effect)row_of(request)->effect) {
     case READ:
@@ -141,6 +142,15 @@ enum kv_command_class kv_command_classify(const Kv__Request *request)
                                                                   : KV_COMMAND_UNSUPPORTED;
 }
 
+KV_INLINE enum kv_command_class kv_command_classify(const Kv__Request *request)
+{
+    const enum effect effect = row_of(request)->effect;
+
+    return effect == WRITE  ? KV_COMMAND_WRITE
+           : effect == READ ? KV_COMMAND_READ
+                            : classify(request);
+}
+
 unsigned kv_command_flags(const Kv__Request *request)
 {
     return row_of(request)->flags;
@@ -153,7 +163,10 @@ static bool is_write(const Kv__Request *request)
 
 bool kv_command_writes(const Kv__Request *request)
 {
-    return is_any(request, &(struct question){is_write, KV_TXN_DEPTH_MAX, false});
+    return request->command_case == KV__REQUEST__COMMAND_TXN
+               ? any_operation(
+                     request->txn, 1, &(struct question){is_write, KV_TXN_DEPTH_MAX, false})
+               : is_write(request);
 }
 
 static struct kv_command_wait
@@ -163,7 +176,7 @@ wait_for(Kv__Type type, uint64_t block_ms, const ProtobufCBinaryData *keys, size
         .block_ms = block_ms, .keys = keys, .n_keys = n_keys, .type = type};
 }
 
-struct kv_command_wait kv_command_wait(const Kv__Request *request)
+KV_INLINE struct kv_command_wait kv_command_wait(const Kv__Request *request)
 {
     const Kv__ListPop *list_pop = request->list_pop;
     const Kv__ZSetPop *zset_pop = request->zset_pop;
@@ -202,7 +215,7 @@ struct kv_command_wait kv_command_wait(const Kv__Request *request)
     }
 }
 
-uint64_t *kv_command_block_ms(const Kv__Request *request)
+KV_INLINE uint64_t *kv_command_block_ms(const Kv__Request *request)
 {
     switch (request->command_case) {
     case KV__REQUEST__COMMAND_LIST_POP:
@@ -220,7 +233,7 @@ uint64_t *kv_command_block_ms(const Kv__Request *request)
     }
 }
 
-bool kv_command_waits(const Kv__Request *request)
+KV_INLINE bool kv_command_waits(const Kv__Request *request)
 {
     const uint64_t *block_ms = kv_command_block_ms(request);
 

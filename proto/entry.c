@@ -1,6 +1,7 @@
 #include "proto/entry.h"
 
 #include "common/fiber.h"
+#include "common/inline.h"
 #include "common/limits.h"
 #include "common/math/min_max.h"
 #include "proto/pack.h"
@@ -75,7 +76,7 @@ int kv_entry_read_head(struct kv_slice entry, struct kv_entry_reader *ret_reader
     return 0;
 }
 
-int kv_entry_read_request(struct kv_entry_reader *reader, struct kv_slice *ret_request)
+KV_INLINE int kv_entry_read_request(struct kv_entry_reader *reader, struct kv_slice *ret_request)
 {
     uint64_t length;
     struct kv_slice rest;

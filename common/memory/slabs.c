@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/budget.h"
+#include "common/inline.h"
 #include "common/limits.h"
 #include "common/math/min_max.h"
 #include "common/sanitizers.h"
@@ -338,46 +339,59 @@ static inline __attribute__((always_inline)) void prefetch_freed(const struct kv
     }
 }
 
-void *kv_slabs_alloc(struct kv_slabs *slabs, size_t size)
+/* Takes a piece of that size from the first slab of a list. */
+static KV_INLINE void *take_piece(struct kv_slabs *slabs, struct kv_slabs_slab *slab, size_t bytes)
 {
-    struct kv_slabs_slab *slab;
-    unsigned index;
-    void *piece;
+    void *piece = slab->freed;
 
-    if (is_plain(size)) {
-        piece = malloc(size > 0 ? size : 1);
-        if (!piece) {
-            kv_out_of_memory("a committed command");
-        }
-        slabs->plain_bytes += size;
-        return piece;
-    }
-    index = size_index(size);
-    slabs->used_bytes += piece_bytes(index);
-    slab = LIST_FIRST(&slabs->open[index]);
-    if (!slab) {
-        slab = open_slab(slabs, index);
-    }
-    piece = slab->freed;
+    slabs->used_bytes += bytes;
     if (piece) {
         slab->freed = *(void **)piece;
     } else {
         piece = (uint8_t *)block_of(slab) + slab->fresh;
-        slab->fresh += piece_bytes(index);
+        slab->fresh += (uint32_t)bytes;
         /* The next pieces of this size are not in the cache. */
-        for (size_t at = 0; at < size && at < FETCHED_BYTES; at += 64) {
-            __builtin_prefetch((uint8_t *)piece + 2 * size + at, 1);
+#pragma GCC unroll 8
+        for (size_t at = 0; at < FETCHED_BYTES; at += 64) {
+            __builtin_prefetch((uint8_t *)piece + 2 * bytes + at, 1);
+            if (at + 64 >= bytes) {
+                break;
+            }
         }
     }
     slab->used++;
     if (!has_room(slab)) {
         LIST_REMOVE(slab, link);
+        slab = LIST_FIRST(&slabs->open[slab->size]);
     }
-    prefetch_freed(LIST_FIRST(&slabs->open[index]), size);
+    prefetch_freed(slab, bytes);
     return piece;
 }
 
-void kv_slabs_free(struct kv_slabs *slabs, void *piece, size_t size)
+/* For a size that has no open slab. */
+static KV_APART void *alloc_new(struct kv_slabs *slabs, size_t size)
+{
+    void *piece;
+
+    if (!is_plain(size)) {
+        return take_piece(slabs, open_slab(slabs, size_index(size)), piece_bytes(size_index(size)));
+    }
+    piece = malloc(size > 0 ? size : 1);
+    if (!piece) {
+        kv_out_of_memory("a committed command");
+    }
+    slabs->plain_bytes += size;
+    return piece;
+}
+
+KV_FLAT void *kv_slabs_alloc(struct kv_slabs *slabs, size_t size)
+{
+    struct kv_slabs_slab *slab = is_plain(size) ? NULL : LIST_FIRST(&slabs->open[size_index(size)]);
+
+    return slab ? take_piece(slabs, slab, piece_bytes(slab->size)) : alloc_new(slabs, size);
+}
+
+KV_APART void kv_slabs_free(struct kv_slabs *slabs, void *piece, size_t size)
 {
     struct kv_slabs_slab *slab;
 

@@ -1,6 +1,8 @@
 /* What this front checks before a command runs, and ACL DRYRUN, which asks the same. */
 #include "proto/redis/access.h"
 
+#include "common/inline.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -126,7 +128,7 @@ static bool asks_a_sentinel(const struct kv_redis_call *call)
            kv_redis_is(call, 0, "sentinel");
 }
 
-bool kv_redis_admit(struct kv_redis_call *call)
+KV_INLINE bool kv_redis_admit(struct kv_redis_call *call)
 {
     struct kv_redis_client *client = call->client;
 

@@ -4,6 +4,7 @@
 #include "proto/redis/shards.h"
 
 #include "common/assert.h"
+#include "common/inline.h"
 #include "proto/commands.h"
 #include "proto/keyspace.h"
 
@@ -233,7 +234,7 @@ void kv_redis_expire_error(struct kv_redis_call *call)
 /* ---------------------------------------------------------------- from words to a request */
 
 /* Names what came, as far as it is short. */
-static void answer_unknown(struct kv_redis_call *call)
+static KV_APART void answer_unknown(struct kv_redis_call *call)
 {
     char arguments[160];
     size_t size = 0;
@@ -267,7 +268,7 @@ static bool check_arity(struct kv_redis_call *call)
 }
 
 /* The row of "client info" is that of "client|info". False: it is answered. */
-static bool find_part(struct kv_redis_call *call)
+static KV_APART bool find_part(struct kv_redis_call *call)
 {
     /* "command" alone, the one that may be, tells of all. */
     const struct kv_slice part = call->n_words > 1 ? call->words[1] : kv_slice_str("info");
@@ -305,7 +306,7 @@ static bool find_part(struct kv_redis_call *call)
     return call->n_words == 1 || check_arity(call);
 }
 
-bool kv_redis_find_row(struct kv_redis_call *call)
+KV_INLINE bool kv_redis_find_row(struct kv_redis_call *call)
 {
     struct kv_redis_client *client = call->client;
     const struct kv_redis_command *last = atomic_load_explicit(&client->last, memory_order_relaxed);
@@ -367,7 +368,7 @@ static bool may_run(struct kv_redis_call *call)
            (!call->client->is_readonly || may_read_alone(call));
 }
 
-static void translate(struct kv_redis_call *call)
+static KV_INLINE void translate(struct kv_redis_call *call)
 {
     kv_redis_translate_slice(call);
     if (!call->is_partial && call->client->is_readonly && call->request &&
@@ -376,10 +377,10 @@ static void translate(struct kv_redis_call *call)
     }
 }
 
-struct kv_redis_call *kv_redis_translate(struct kv_redis_client *client,
-                                         struct kv_arena *arena,
-                                         const struct kv_redis_words *words,
-                                         struct kv_redis_out *out)
+KV_INLINE struct kv_redis_call *kv_redis_translate(struct kv_redis_client *client,
+                                                   struct kv_arena *arena,
+                                                   const struct kv_redis_words *words,
+                                                   struct kv_redis_out *out)
 {
     struct kv_redis_call *call = kv_arena_alloc(arena, sizeof *call);
 

@@ -1,5 +1,6 @@
 /* From bytes to words: arrays of RESP, and lines as people type them. */
 #include "common/assert.h"
+#include "common/inline.h"
 #include "proto/redis/redis.h"
 
 #include <limits.h>
@@ -206,8 +207,9 @@ static void split_array(const uint8_t *bytes, struct kv_redis_words *words)
 }
 
 /* Reads a whole array of few, short words in one pass. Returns its size, or 0 for anything else. */
-static size_t
-read_short_array(struct kv_slice in, struct kv_arena *arena, struct kv_redis_words *ret_words)
+static KV_INLINE size_t read_short_array(struct kv_slice in,
+                                         struct kv_arena *arena,
+                                         struct kv_redis_words *ret_words)
 {
     struct kv_slice found[SHORT_WORDS_MAX], *words;
     size_t n = 0;
@@ -342,11 +344,11 @@ static int split_line(uint8_t *line, size_t size, struct kv_redis_words *words)
 
 /* ---------------------------------------------------------------- both */
 
-static int64_t read_any(struct kv_redis_reader *reader,
-                        struct kv_slice in,
-                        struct kv_arena *arena,
-                        struct kv_redis_words *ret_words,
-                        struct kv_error *ret_error)
+static KV_APART int64_t read_any(struct kv_redis_reader *reader,
+                                 struct kv_slice in,
+                                 struct kv_arena *arena,
+                                 struct kv_redis_words *ret_words,
+                                 struct kv_error *ret_error)
 {
     const bool is_line = in.data[0] != '*';
     int64_t size = 0;
@@ -382,11 +384,11 @@ static int64_t read_any(struct kv_redis_reader *reader,
     return size;
 }
 
-int64_t kv_redis_read(struct kv_redis_reader *reader,
-                      struct kv_slice in,
-                      struct kv_arena *arena,
-                      struct kv_redis_words *ret_words,
-                      struct kv_error *ret_error)
+KV_INLINE int64_t kv_redis_read(struct kv_redis_reader *reader,
+                                struct kv_slice in,
+                                struct kv_arena *arena,
+                                struct kv_redis_words *ret_words,
+                                struct kv_error *ret_error)
 {
     const size_t size = reader->at == 0 && !reader->skips && !reader->is_stranger
                             ? read_short_array(in, arena, ret_words)

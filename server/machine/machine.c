@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/fiber.h"
+#include "common/inline.h"
 #include "common/math/min_max.h"
 #include "proto/entry.h"
 #include "server/machine/commands/command.h"
@@ -69,10 +70,10 @@ int kv_machine_begin(struct kv_machine *machine,
     return 0;
 }
 
-bool kv_machine_execute(struct kv_machine *machine,
-                        const Kv__Request *request,
-                        kv_machine_reply_fn fn,
-                        void *arg)
+KV_INLINE bool kv_machine_execute(struct kv_machine *machine,
+                                  const Kv__Request *request,
+                                  kv_machine_reply_fn fn,
+                                  void *arg)
 {
     struct kv_error unused;
     bool answered = true;
@@ -98,7 +99,7 @@ bool kv_machine_execute(struct kv_machine *machine,
     }
     kv_caller_close(&machine->caller);
     /* One that begins to wait has made nothing, and nobody can be told yet that it is served. */
-    if (answered) {
+    if (answered && kv_waiters_ready(&machine->waiters)) {
         kv_wait_serve(machine);
     }
     kv_machine_update_data_room(machine);

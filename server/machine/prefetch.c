@@ -4,6 +4,7 @@
 #include "server/machine/prefetch.h"
 
 #include "common/assert.h"
+#include "common/inline.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/store/zset_index.h"
 #include "server/machine/types/hll.h"
@@ -166,7 +167,8 @@ static void want_scores(struct wanted *wanted, struct kv_store *store, struct el
     want(wanted, make_key(wanted, element, element->score));
 }
 
-void kv_machine_prefetch(struct kv_machine *machine, const Kv__Request *const *requests, size_t n)
+KV_FLAT void
+kv_machine_prefetch(struct kv_machine *machine, const Kv__Request *const *requests, size_t n)
 {
     struct kv_store *store = &machine->store;
     struct element elements[KV_PREFETCH_REQUESTS];

@@ -1,6 +1,7 @@
 #include "server/net/admit.h"
 
 #include "common/budget.h"
+#include "common/inline.h"
 #include "proto/gates.h"
 #include "proto/wire.h"
 #include "server/net/net_internal.h"
@@ -93,9 +94,8 @@ static bool fits_memory(const struct kv_conn *conn,
            (decoded->cls != KV_COMMAND_STREAM && !kv_command_waits(decoded->request));
 }
 
-int kv_net_admit(struct kv_conn *conn,
-                 struct kv_net_batch *batch,
-                 struct kv_decoded_request *decoded)
+KV_INLINE int
+kv_net_admit(struct kv_conn *conn, struct kv_net_batch *batch, struct kv_decoded_request *decoded)
 {
     const Kv__Request__CommandCase command = decoded->request->command_case;
     int status;

@@ -2,6 +2,7 @@
  * protocol's. Runs on its network thread. */
 #include "common/assert.h"
 #include "common/budget.h"
+#include "common/inline.h"
 #include "common/log.h"
 #include "server/net/net_internal.h"
 #include "tls/crypto.h"
@@ -96,7 +97,7 @@ void kv_conn_close(struct kv_conn *conn)
     uv_close((uv_handle_t *)&conn->tcp, on_closed);
 }
 
-void kv_conn_request_done(struct kv_conn *conn, struct kv_net_request *request)
+KV_INLINE void kv_conn_request_done(struct kv_conn *conn, struct kv_net_request *request)
 {
     if (request->usage.is_followed) {
         kv_usage_end(request);

@@ -1,6 +1,7 @@
 #include "server/net/decode.h"
 
 #include "common/fiber.h"
+#include "common/inline.h"
 #include "proto/unpack.h"
 #include "tls/crypto.h"
 
@@ -52,9 +53,9 @@ static const struct kv_gate *gate_of_setting(const Kv__Request *request)
     return setting ? setting->gate : NULL;
 }
 
-void kv_judge_request(const struct kv_machine_settings *settings,
-                      bool has_unknown,
-                      struct kv_decoded_request *request)
+KV_INLINE void kv_judge_request(const struct kv_machine_settings *settings,
+                                bool has_unknown,
+                                struct kv_decoded_request *request)
 {
     request->cls = kv_command_classify(request->request);
     if (request->request->session) {

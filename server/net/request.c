@@ -1,4 +1,5 @@
 /* Hands the requests of any protocol to the core. Runs on a network thread. */
+#include "common/inline.h"
 #include "common/math/min_max.h"
 #include "proto/pack.h"
 #include "proto/wire.h"
@@ -34,9 +35,9 @@ size_t kv_stream_id_pack(uint64_t id, uint8_t p[KV_STREAM_ID_BYTES_MAX])
     return id == 0 ? 0 : (size_t)(kv_wire_put(p, KV_WIRE_TAG(1, KV_WIRE_VARINT), id) - p);
 }
 
-static void fill_request(struct kv_net_request *request,
-                         struct kv_conn *conn,
-                         const struct kv_decoded_request *decoded)
+static KV_INLINE void fill_request(struct kv_net_request *request,
+                                   struct kv_conn *conn,
+                                   const struct kv_decoded_request *decoded)
 {
     request->conn = conn;
     request->protocol = conn->protocol;
@@ -131,10 +132,10 @@ static void charge(struct kv_net_request *request, const struct kv_decoded_reque
     }
 }
 
-int kv_net_request_submit(struct kv_net_request *request,
-                          struct kv_conn *conn,
-                          struct kv_net_batch *batch,
-                          struct kv_decoded_request *decoded)
+KV_INLINE int kv_net_request_submit(struct kv_net_request *request,
+                                    struct kv_conn *conn,
+                                    struct kv_net_batch *batch,
+                                    struct kv_decoded_request *decoded)
 {
     struct kv_net_thread *thread = conn->thread;
     struct kv_net_batch *joined = batch == thread->batch ? batch : kv_net_thread_batch(thread);

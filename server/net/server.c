@@ -4,6 +4,7 @@
 #include "common/assert.h"
 #include "common/budget.h"
 #include "common/fiber.h"
+#include "common/inline.h"
 #include "common/log.h"
 #include "common/text/spelling.h"
 #include "proto/pack.h"
@@ -133,7 +134,7 @@ static struct kv_net_room *room_of(const struct kv_op *op)
 }
 
 /* Counts an answer of `size` bytes. Returns its place, whose other fields are zero. */
-static struct kv_net_answer *add_answer(struct kv_net_request *request, size_t size)
+static KV_INLINE struct kv_net_answer *add_answer(struct kv_net_request *request, size_t size)
 {
     struct kv_net_answers *answers = filling(request->batch->thread);
     const bool is_counted = request->is_subscription || request->op.is_paced;
@@ -168,7 +169,7 @@ struct making {
 };
 
 /* size: about what it takes; there is room for so much. */
-static struct making begin_answer(struct kv_net_request *request, size_t size)
+static KV_INLINE struct making begin_answer(struct kv_net_request *request, size_t size)
 {
     struct kv_net_thread *thread = request->batch->thread;
     struct making making = {.request = request, .to = &filling(thread)->bytes};
@@ -185,7 +186,10 @@ static struct making begin_answer(struct kv_net_request *request, size_t size)
 }
 
 /* status: of the protocol. Returns the answer's size. */
-static size_t end_answer(const struct making *making, unsigned code, bool final, int status)
+static KV_INLINE size_t end_answer(const struct making *making,
+                                   unsigned code,
+                                   bool final,
+                                   int status)
 {
     struct kv_net_request *request = making->request;
     struct kv_net_thread *thread = request->batch->thread;
@@ -218,7 +222,7 @@ static size_t end_answer(const struct making *making, unsigned code, bool final,
     return size;
 }
 
-static void add_reply(struct kv_net_request *request, const Kv__Reply *reply, size_t size)
+static KV_INLINE void add_reply(struct kv_net_request *request, const Kv__Reply *reply, size_t size)
 {
     /* The answers of a turn share a buffer, so nothing pauses while it is written. */
     const unsigned steps = kv_fiber_allow(0);
@@ -249,7 +253,7 @@ static bool is_too_much(const struct kv_net_request *request, size_t size)
 
 /* What a client gets instead of a large answer when too much is on its way already: a read has
  * done nothing; what a write did is done. */
-static void answer_too_much(struct kv_net_request *request, int64_t revision)
+static KV_APART void answer_too_much(struct kv_net_request *request, int64_t revision)
 {
     bool is_write = request->op.cls == KV_COMMAND_WRITE;
     Kv__Reply reply = KV__REPLY__INIT;

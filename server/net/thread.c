@@ -1,5 +1,6 @@
 /* A network thread: its loop, its batches to the core, the answers that come back. */
 #include "common/assert.h"
+#include "common/inline.h"
 #include "common/log.h"
 #include "common/memory/blocks.h"
 #include "server/machine/store/shards/table.h"
@@ -53,7 +54,7 @@ void kv_net_thread_gather(struct kv_net_thread *thread)
     thread->gathering = false;
 }
 
-struct kv_net_batch *kv_net_thread_batch(struct kv_net_thread *thread)
+KV_INLINE struct kv_net_batch *kv_net_thread_batch(struct kv_net_thread *thread)
 {
     if (thread->batch && thread->batch->arena.used_bytes >= KV_NET_BATCH_BYTES) {
         send_batch(thread);

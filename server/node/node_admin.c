@@ -1,5 +1,6 @@
 /* Commands about the node itself: status, members, handing over leadership. */
 #include "common/assert.h"
+#include "common/inline.h"
 #include "common/reached.h"
 #include "server/machine/access/users.h"
 #include "server/node/node_internal.h"
@@ -196,7 +197,7 @@ static void answer_usage(struct kv_node *node, struct kv_op *op)
     kv_node_finish(node, op, &reply);
 }
 
-void kv_node_admin(struct kv_node *node, struct kv_op *op)
+KV_APART void kv_node_admin(struct kv_node *node, struct kv_op *op)
 {
     if (!kv_node_permits(node, op)) {
         return;

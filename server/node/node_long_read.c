@@ -8,6 +8,7 @@
  * memory: the slow read may exceed its allowance, up to the node's free memory. All wait in the
  * list of KV_OP_LONG_READ. */
 #include "common/fiber.h"
+#include "common/inline.h"
 #include "common/reached.h"
 #include "proto/pack.h"
 #include "server/machine/memory.h"
@@ -358,7 +359,8 @@ void kv_node_long_reads_turn(struct kv_node *node)
     }
 }
 
-bool kv_node_read_short(struct kv_node *node, struct kv_op *op, kv_machine_reply_fn fn, void *arg)
+KV_INLINE bool
+kv_node_read_short(struct kv_node *node, struct kv_op *op, kv_machine_reply_fn fn, void *arg)
 {
     const uint64_t most = node->options.read_elements;
 

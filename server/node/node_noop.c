@@ -3,6 +3,7 @@
  *
  * The writes of a connection keep their order, because they never use both paths at once. A no-op
  * after a pending logged write is logged. A logged write takes pending no-ops along, before it. */
+#include "common/inline.h"
 #include "common/reached.h"
 #include "server/machine/commands/noop.h"
 #include "server/node/node_internal.h"
@@ -25,7 +26,7 @@ static bool follows_logged_write(const struct kv_node *node, const struct kv_lis
            node->released_index > node->replica_status.applied_index;
 }
 
-void kv_node_route_write(struct kv_node *node, struct kv_op *op)
+KV_INLINE void kv_node_route_write(struct kv_node *node, struct kv_op *op)
 {
     if (op->listener && !follows_logged_write(node, op->listener) && is_noop_here(node, op)) {
         op->is_noop = true;

@@ -2,6 +2,7 @@
 #include "common/assert.h"
 #include "common/budget.h"
 #include "common/format.h"
+#include "common/inline.h"
 #include "common/reached.h"
 #include "proto/pack.h"
 #include "server/machine/store/store.h"
@@ -16,7 +17,7 @@
 enum { LONG_WRITE_MS = 60000, EXPIRE_INTERVAL_MS = 20, EXPIRE_TURN_OPS = 8192 };
 
 /* The listener counts its writes that wait, and its subscriptions that are not live. */
-static void count(const struct kv_op *op, size_t more)
+static KV_INLINE void count(const struct kv_op *op, size_t more)
 {
     struct kv_listener *listener = op->listener;
     const enum kv_command_class cls = op->cls;
@@ -39,7 +40,7 @@ static void count(const struct kv_op *op, size_t more)
     }
 }
 
-static void unlink_op(struct kv_node *node, struct kv_op *op)
+static KV_INLINE void unlink_op(struct kv_node *node, struct kv_op *op)
 {
     struct kv_op_list *list = &node->lists[op->state];
 
@@ -64,7 +65,7 @@ static void unlink_op(struct kv_node *node, struct kv_op *op)
     list->count--;
 }
 
-static void append_op(struct kv_op_list *list, struct kv_op *op)
+static KV_INLINE void append_op(struct kv_op_list *list, struct kv_op *op)
 {
     count(op, 1);
     op->prev = list->last;
@@ -85,7 +86,7 @@ static void note_deadline(struct kv_node *node, const struct kv_op *op)
     }
 }
 
-void kv_node_move(struct kv_node *node, struct kv_op *op, enum kv_op_state state)
+static KV_INLINE void move(struct kv_node *node, struct kv_op *op, enum kv_op_state state)
 {
     unlink_op(node, op);
     op->state = (uint8_t)state;
@@ -96,6 +97,11 @@ void kv_node_move(struct kv_node *node, struct kv_op *op, enum kv_op_state state
     if (op->cls == KV_COMMAND_SUBSCRIBE && op->listener) {
         kv_node_progress_wake(node, op->listener);
     }
+}
+
+KV_FLAT void kv_node_move(struct kv_node *node, struct kv_op *op, enum kv_op_state state)
+{
+    move(node, op, state);
 }
 
 void kv_node_move_first(struct kv_node *node, struct kv_op *op, enum kv_op_state state)
@@ -135,7 +141,7 @@ void kv_node_reader_came(struct kv_node *node, struct kv_listener *listener)
     }
 }
 
-void kv_node_forget_places(struct kv_node *node, struct kv_op *op)
+KV_INLINE void kv_node_forget_places(struct kv_node *node, struct kv_op *op)
 {
     if (op->state == KV_OP_FORWARDED) {
         node->forwards[op->index % KV_FORWARD_MAX] = NULL;
@@ -190,7 +196,7 @@ void kv_node_release(struct kv_node *node, struct kv_op *op)
     if (op->long_read) {
         kv_node_long_read_left(op);
     }
-    kv_node_move(node, op, KV_OP_NONE);
+    move(node, op, KV_OP_NONE);
     if (op->stream) {
         kv_budget_charge(KV_BUDGET_CONNECTIONS, -(int64_t)sizeof *op->stream);
         free(op->stream);

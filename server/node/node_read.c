@@ -2,6 +2,7 @@
  * Streams give their pieces within their credit, a bounded amount in each turn. */
 #include "common/assert.h"
 #include "common/budget.h"
+#include "common/inline.h"
 #include "common/reached.h"
 #include "proto/pack.h"
 #include "server/machine/prefetch.h"
@@ -129,7 +130,7 @@ static enum kv_reply_room room_for_read(struct kv_node *node, struct kv_op *op)
 }
 
 /* A read's answer may be large, and nobody knows before it is read. */
-static bool may_answer(struct kv_node *node, struct kv_op *op)
+static KV_INLINE bool may_answer(struct kv_node *node, struct kv_op *op)
 {
     switch (op->cls == KV_COMMAND_READ || op->is_noop ? room_for_read(node, op) : KV_REPLY_NOW) {
     case KV_REPLY_NEXT_TURN:

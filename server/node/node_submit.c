@@ -1,6 +1,7 @@
 /* Whether the node takes an op, and which part of the node gets it. */
 #include "common/assert.h"
 #include "common/budget.h"
+#include "common/inline.h"
 #include "server/node/node_internal.h"
 
 #include <inttypes.h>
@@ -124,7 +125,7 @@ void kv_node_submit(struct kv_node *node, struct kv_op *op)
     }
 }
 
-void kv_node_dispatch(struct kv_node *node, struct kv_op *op)
+KV_INLINE void kv_node_dispatch(struct kv_node *node, struct kv_op *op)
 {
     if (op->is_progress) {
         kv_node_progress(node, op);

@@ -3,6 +3,7 @@
  *
  * Looking at the clock for each command would cost more than a small one is to cost. So small ones
  * are measured sixteen together. */
+#include "common/inline.h"
 #include "common/log.h"
 #include "server/node/node_internal.h"
 
@@ -79,7 +80,7 @@ void kv_node_spent(struct kv_node *node, const char *cause)
     busy->n_small = 0;
 }
 
-void kv_node_begin_command(struct kv_node *node, const Kv__Request *request, size_t size)
+KV_INLINE void kv_node_begin_command(struct kv_node *node, const Kv__Request *request, size_t size)
 {
     const bool small = is_small(request, size);
 

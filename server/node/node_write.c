@@ -1,6 +1,7 @@
 /* The way of a write: all that wait in this turn become one log entry; what is committed is applied
  * and answered. */
 #include "common/assert.h"
+#include "common/inline.h"
 #include "common/reached.h"
 #include "proto/entry.h"
 #include "proto/unpack.h"
@@ -476,7 +477,7 @@ void kv_node_fail_waiting(struct kv_node *node, const char *why)
 }
 
 /* The newest try is told; the one before came by a connection that its client has left. */
-static void make_wait(struct kv_node *node, struct kv_op *op)
+static KV_APART void make_wait(struct kv_node *node, struct kv_op *op)
 {
     struct kv_op *before = kv_machine_tag_waiter(node->machine, op->request->session, NULL);
 
@@ -503,11 +504,11 @@ find_proposal(struct kv_node *node, uint64_t index, uint64_t term, struct kv_pro
     return true;
 }
 
-static bool run(struct kv_node *node,
-                const Kv__Request *request,
-                size_t size,
-                kv_machine_reply_fn fn,
-                void *arg)
+static KV_INLINE bool run(struct kv_node *node,
+                          const Kv__Request *request,
+                          size_t size,
+                          kv_machine_reply_fn fn,
+                          void *arg)
 {
     const bool may_change_table = kv_node_may_change_table(request);
     bool is_done;
@@ -531,7 +532,7 @@ static bool run(struct kv_node *node,
 
 /* The arena is too small, or the request is malformed. The latter changes nothing on any node; the
  * former must not make this one differ, nor may a lack of memory. */
-static void execute_unbounded(struct kv_node *node, struct kv_slice bytes)
+static KV_APART void execute_unbounded(struct kv_node *node, struct kv_slice bytes)
 {
     Kv__Request *request = kv__request__unpack(&kv_machine_allocator, bytes.size, bytes.data);
 

@@ -1,6 +1,7 @@
 #include "proto/redis/admin/commandlog.h"
 
 #include "common/budget.h"
+#include "common/inline.h"
 #include "common/math/min_max.h"
 #include "proto/redis/command.h"
 
@@ -73,7 +74,7 @@ static uint32_t count_kept(uint32_t n_words)
 }
 
 /* Only copies: on a busy node every command is slow. Without memory it is not logged. */
-static void add(struct kv_redis_log *log, const struct kv_redis_call *call, uint64_t value)
+static KV_APART void add(struct kv_redis_log *log, const struct kv_redis_call *call, uint64_t value)
 {
     struct kv_redis_host *host = call->host;
     const size_t address_size = strlen(call->client->address) + 1;

@@ -2,6 +2,7 @@
 #include "proto/redis/admin/monitor.h"
 
 #include "common/budget.h"
+#include "common/inline.h"
 #include "proto/redis/access.h"
 
 #include <inttypes.h>
@@ -130,7 +131,7 @@ void kv_redis_monitor_send(struct kv_redis_host *host, struct kv_slice lines)
     }
 }
 
-void kv_redis_monitor(const struct kv_redis_call *call)
+KV_INLINE void kv_redis_monitor(const struct kv_redis_call *call)
 {
     struct kv_redis_host *host = call->host;
     char line[KV_REDIS_MONITOR_LINE_SIZE];

@@ -1,5 +1,6 @@
 #include "proto/redis/admin/stats.h"
 
+#include "common/inline.h"
 #include "proto/redis/command.h"
 
 #include <stdio.h>
@@ -51,7 +52,7 @@ struct kv_redis_error_count *kv_redis_count_error(
     return NULL;
 }
 
-static void count_error(struct kv_redis_host *host, struct kv_slice answer)
+static KV_APART void count_error(struct kv_redis_host *host, struct kv_slice answer)
 {
     host->lock(host->arg);
     (void)kv_redis_count_error(
@@ -65,7 +66,7 @@ static struct kv_redis_spike *spike_at(struct kv_redis_stats *stats, uint64_t ag
     return &stats->spikes[(stats->n_spikes - 1 - age) % KV_REDIS_SPIKES_MAX];
 }
 
-static void note_spike(struct kv_redis_host *host, int64_t ms)
+static KV_APART void note_spike(struct kv_redis_host *host, int64_t ms)
 {
     const struct kv_redis_spike spike = {(int64_t)(host->unix_us() / 1000000), ms};
     struct kv_redis_stats *stats = &host->stats;
@@ -92,10 +93,10 @@ static void count_call(_Atomic uint64_t *counts, uint64_t us)
     add(&counts[bucket < KV_REDIS_COUNTERS ? bucket : KV_REDIS_COUNTERS - 1], 1);
 }
 
-void kv_redis_tally_add(struct kv_redis_tally *tally,
-                        const struct kv_redis_call *call,
-                        struct kv_slice answer,
-                        uint64_t duration_ns)
+KV_FLAT void kv_redis_tally_add(struct kv_redis_tally *tally,
+                                const struct kv_redis_call *call,
+                                struct kv_slice answer,
+                                uint64_t duration_ns)
 {
     const bool is_error = answer.size > 0 && answer.data[0] == '-';
     const int64_t spike_ms = call->host->stats.spike_ms;

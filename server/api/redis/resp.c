@@ -1,5 +1,6 @@
 /* Clients of redis. pipeline.h keeps their commands and answers in order, and
  * docs/internals/redis.md describes the way of a command. */
+#include "common/inline.h"
 #include "server/api/redis/resp_conn.h"
 
 #include "server/config/config.h"
@@ -213,10 +214,10 @@ static bool has_client_pause(const struct kv_redis_call *call)
 
 /* One command, and those of *rest that go with it. What it answers at once goes out, or is held
  * until its turn. */
-static int run(struct resp_conn *resp,
-               struct kv_net_batch *batch,
-               const struct kv_redis_words *words,
-               struct kv_slice *rest)
+static KV_INLINE int run(struct resp_conn *resp,
+                         struct kv_net_batch *batch,
+                         const struct kv_redis_words *words,
+                         struct kv_slice *rest)
 {
     struct kv_buf *to = kv_pipeline_begin_answer(&resp->conn);
     const size_t before = to->size;
@@ -269,7 +270,7 @@ static int run(struct resp_conn *resp,
     return out.status ? out.status : kv_pipeline_end_answer(&resp->conn, to, before);
 }
 
-static int run_paused(struct resp_conn *resp)
+static KV_APART int run_paused(struct resp_conn *resp)
 {
     const struct resp_paused paused = resp->paused;
     struct kv_slice nothing = kv_slice_str("");
@@ -362,7 +363,8 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
 
 /* ---------------------------------------------------------------- out */
 
-static void take_item(struct resp_conn *resp, struct kv_net_answer *answer, struct kv_slice bytes)
+static KV_APART void
+take_item(struct resp_conn *resp, struct kv_net_answer *answer, struct kv_slice bytes)
 {
     if (answer->cause) {
         kv_resp_push_after(resp, answer->cause->id);
@@ -402,7 +404,7 @@ static void answer(struct kv_conn *conn, struct kv_net_answer *answer, struct kv
     }
 }
 
-static void end_subscription(struct resp_conn *resp, const struct kv_net_request *request)
+static KV_APART void end_subscription(struct resp_conn *resp, const struct kv_net_request *request)
 {
     struct kv_conn *conn = &resp->conn;
 

@@ -1,5 +1,6 @@
 /* A call of Redis as a command of the pipeline: its options, its groups, and what follows from its
  * answer. */
+#include "common/inline.h"
 #include "proto/pack.h"
 #include "server/api/redis/resp_conn.h"
 
@@ -109,7 +110,7 @@ group(struct kv_conn *conn, struct kv_pipeline_command *first, void *const *call
     return true;
 }
 
-static int
+static KV_APART int
 split(struct resp_conn *resp, const struct kv_redis_group *refused, struct kv_net_batch *batch)
 {
     int status = 0;
@@ -145,7 +146,7 @@ static void tally(struct resp_conn *resp,
     }
 }
 
-static int ask_next_piece(struct kv_conn *conn, struct kv_pipeline_command *last)
+static KV_APART int ask_next_piece(struct kv_conn *conn, struct kv_pipeline_command *last)
 {
     struct kv_pipeline_command *next = kv_resp_command(last->request.batch, last->request.owner);
 

@@ -3,6 +3,7 @@
 
 #include "common/fiber.h"
 #include "common/format.h"
+#include "common/inline.h"
 #include "proto/redis/peers.h"
 #include "proto/redis/shards.h"
 #include "server/config/config.h"
@@ -262,7 +263,7 @@ static void note(_Atomic size_t *field, size_t bytes)
     atomic_store_explicit(field, bytes, memory_order_relaxed);
 }
 
-void kv_resp_note_usage(struct resp_conn *resp)
+KV_INLINE void kv_resp_note_usage(struct resp_conn *resp)
 {
     const struct kv_conn *conn = &resp->conn;
     const size_t output_bytes = kv_conn_unread_bytes(conn);

@@ -1,4 +1,5 @@
 /* A pop that waits: its memory, and its end by CLIENT UNBLOCK or by the loss of a right. */
+#include "common/inline.h"
 #include "server/api/redis/resp_conn.h"
 
 static bool
@@ -18,10 +19,10 @@ copy_words(struct kv_arena *arena, const struct kv_redis_words *words, struct kv
     return ret->words;
 }
 
-struct kv_redis_call *kv_resp_translate_pop(struct resp_conn *resp,
-                                            const struct kv_redis_words *words,
-                                            struct kv_redis_out *out,
-                                            struct kv_net_batch **batch)
+KV_APART struct kv_redis_call *kv_resp_translate_pop(struct resp_conn *resp,
+                                                     const struct kv_redis_words *words,
+                                                     struct kv_redis_out *out,
+                                                     struct kv_net_batch **batch)
 {
     struct kv_net_batch *former = *batch;
     struct kv_redis_words own = {0};

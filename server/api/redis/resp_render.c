@@ -44,11 +44,17 @@ size_t kv_resp_reply_size(const Kv__Reply *reply)
     case KV__REPLY__RESULT_HASH_SET:
     case KV__REPLY__RESULT_LIST_PUSH:
     case KV__REPLY__RESULT_SET_ADD:
+    case KV__REPLY__RESULT_ZSET_ADD:
+    case KV__REPLY__RESULT_EXPIRE:
         return SHORT_BYTES;
     case KV__REPLY__RESULT_GET:
         return SHORT_BYTES + (reply->get->kv ? reply->get->kv->value.len : 0);
     case KV__REPLY__RESULT_PUT:
         return SHORT_BYTES + (reply->put->previous ? reply->put->previous->value.len : 0);
+    case KV__REPLY__RESULT_LIST_POP:
+        return SHORT_BYTES + (reply->list_pop->n_elements == 1
+                                  ? reply->list_pop->key.len + reply->list_pop->elements[0].len
+                                  : kv_proto_size(&reply->list_pop->base));
     default:
         /* All results are at this place. The fields of the reply around them take long to count. */
         return SHORT_BYTES + kv_proto_size(&reply->put->base);

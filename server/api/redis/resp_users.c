@@ -1,4 +1,5 @@
 /* The user of a connection of the Redis port, from the thread's directory to the front. */
+#include "common/inline.h"
 #include "server/api/redis/resp_conn.h"
 #include "server/machine/access/rights.h"
 
@@ -82,7 +83,7 @@ void kv_resp_thread_deinit(struct kv_resp_thread *shared)
 
 /* ---------------------------------------------------------------- the user of a connection */
 
-static void set_user(struct resp_conn *resp, const struct kv_conn_login *login)
+static KV_APART void set_user(struct resp_conn *resp, const struct kv_conn_login *login)
 {
     struct kv_net_thread *thread = resp->conn.thread;
     const struct kv_directory *directory = thread->login.directory;
@@ -104,7 +105,7 @@ static void set_user(struct resp_conn *resp, const struct kv_conn_login *login)
     kv_redis_set_user(&resp->client, &users, &user);
 }
 
-void kv_resp_find_user(struct resp_conn *resp)
+KV_INLINE void kv_resp_find_user(struct resp_conn *resp)
 {
     struct kv_net_thread *thread = resp->conn.thread;
     const struct kv_conn_login *login = kv_login_of(&resp->conn);

@@ -1,5 +1,6 @@
 /* What a command answers with: memory, limits of a reply, and records as the protocol has them. */
 #include "common/assert.h"
+#include "common/inline.h"
 #include "common/math/min_max.h"
 #include "common/text/number.h"
 #include "proto/bytes.h"
@@ -136,9 +137,9 @@ void kv_key_value_fill(struct kv_machine *machine,
                                                                  : kv_record_elements(record);
 }
 
-bool kv_record_string(struct kv_machine *machine,
-                      const struct kv_record *record,
-                      struct kv_string *ret_string)
+KV_INLINE bool kv_record_string(struct kv_machine *machine,
+                                const struct kv_record *record,
+                                struct kv_string *ret_string)
 {
     const struct kv_slice value = kv_record_value(record);
     char *digits;
@@ -328,7 +329,9 @@ static int run_write(struct kv_machine *machine,
         status = refuse_in_flood(machine, answer);
     }
     if (status == 0) {
-        kv_notices_name(machine, request, &answer->reply);
+        if (machine->store.notices.is_wanted) {
+            kv_notices_name(machine, request, &answer->reply);
+        }
         kv_machine_evict_for_changes(machine, &point, live_bytes);
         status = kv_machine_check_space(machine, &point, live_bytes, &answer->refusal);
     }

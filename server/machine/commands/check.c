@@ -1,6 +1,7 @@
 /* What can be told of a request without the state. */
 #include "common/assert.h"
 #include "common/fiber.h"
+#include "common/inline.h"
 #include "common/math/xxh3.h"
 #include "proto/shards/route.h"
 #include "server/machine/commands/command.h"
@@ -193,11 +194,11 @@ static unsigned name_limit(const struct kv_machine_settings *settings)
                : KV_ELEMENT_NAME_BYTES_MAX;
 }
 
-static int check_sizes(const ProtobufCBinaryData *names,
-                       size_t n,
-                       const char *what,
-                       unsigned most,
-                       struct kv_error *ret_error)
+static KV_INLINE int check_sizes(const ProtobufCBinaryData *names,
+                                 size_t n,
+                                 const char *what,
+                                 unsigned most,
+                                 struct kv_error *ret_error)
 {
     const bool is_key = most <= KV_LONG_KEY_BYTES_MAX;
 
@@ -229,11 +230,11 @@ int kv_check_keys(const ProtobufCBinaryData *keys,
     return check_sizes(keys, n, what, (unsigned)settings->key_bytes, ret_error);
 }
 
-int kv_check_names(const ProtobufCBinaryData *names,
-                   size_t n,
-                   const char *what,
-                   const struct kv_machine_settings *settings,
-                   struct kv_error *ret_error)
+KV_INLINE int kv_check_names(const ProtobufCBinaryData *names,
+                             size_t n,
+                             const char *what,
+                             const struct kv_machine_settings *settings,
+                             struct kv_error *ret_error)
 {
     return takes_any_name(settings) ? check_sizes(names, n, what, name_limit(settings), ret_error)
                                     : kv_check_keys(names, n, what, settings, ret_error);

@@ -1,6 +1,8 @@
 /* Finds the handlers of a command, and checks what can be told of it without the state. */
 #include "server/machine/commands/command.h"
 
+#include "common/inline.h"
+
 static int validate_for_node(const Kv__Request *request,
                              const struct kv_machine_settings *settings,
                              struct kv_error *ret_error)
@@ -36,9 +38,9 @@ const struct kv_command *kv_command_find(const Kv__Request *request)
     return &commands[tag < sizeof commands / sizeof commands[0] ? tag : 0];
 }
 
-int kv_command_validate(const Kv__Request *request,
-                        const struct kv_machine_settings *settings,
-                        struct kv_error *ret_error)
+KV_INLINE int kv_command_validate(const Kv__Request *request,
+                                  const struct kv_machine_settings *settings,
+                                  struct kv_error *ret_error)
 {
     const struct kv_command *command = kv_command_find(request);
 

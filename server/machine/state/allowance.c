@@ -1,5 +1,6 @@
 #include "server/machine/state/allowance.h"
 
+#include "common/inline.h"
 #include "common/math/min_max.h"
 #include "server/machine/state/internal.h"
 
@@ -86,7 +87,7 @@ uint64_t kv_allowance_part(const struct kv_machine_settings *settings, enum kv_a
 
 /* Returns what the end of the entry frees of the memory above the data limit, if that is more than
  * `least`; else 0. */
-static uint64_t flood_above(const struct kv_machine *machine, uint64_t least)
+static KV_INLINE uint64_t flood_above(const struct kv_machine *machine, uint64_t least)
 {
     const uint64_t limit = kv_settings_data_limit(&machine->settings);
     const uint64_t dropped = kv_machine_version(machine) >= 11 ? machine->store.dropped_bytes : 0;
@@ -126,7 +127,7 @@ static uint64_t lendable(uint64_t room)
     return room - kv_min_u64(rising, less(704 * KV_MIB, room) / 11 * 3);
 }
 
-uint64_t kv_allowance_loan(const struct kv_machine *machine)
+KV_INLINE uint64_t kv_allowance_loan(const struct kv_machine *machine)
 {
     const struct kv_store *store = &machine->store;
     const uint64_t room = lendable(machine->settings.memory_room_bytes);

@@ -1,6 +1,7 @@
 #include "server/machine/state/changes.h"
 
 #include "common/assert.h"
+#include "common/inline.h"
 #include "server/machine/state/internal.h"
 
 #include <stdlib.h>
@@ -134,7 +135,7 @@ void kv_changes_conceal(struct kv_machine *machine)
     begin_revision(machine);
 }
 
-void kv_changes_report(struct kv_machine *machine, const Kv__Request *request)
+KV_INLINE void kv_changes_report(struct kv_machine *machine, const Kv__Request *request)
 {
     const struct kv_notices *notices = &machine->store.notices;
 

@@ -2,6 +2,7 @@
  * A read waits for these keys, and a write expires them first (docs/adr/0035). */
 #include "server/machine/state/due.h"
 #include "common/fiber.h"
+#include "common/inline.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/store/bounds.h"
 #include "server/machine/store/deadlines.h"
@@ -119,7 +120,8 @@ static int stop(struct kv_machine *machine, struct kv_record *record)
     return 1;
 }
 
-bool kv_machine_meets_due(struct kv_machine *machine, const Kv__Request *request, int64_t now_ms)
+KV_INLINE bool
+kv_machine_meets_due(struct kv_machine *machine, const Kv__Request *request, int64_t now_ms)
 {
     if (!is_any_due(machine, now_ms - 1) ||
         (request->command_case == KV__REQUEST__COMMAND_RANGE && request->range->at_revision != 0)) {

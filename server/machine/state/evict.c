@@ -4,6 +4,7 @@
  * The order is approximate. The oldest eighth of a sample is evicted, so the keys need no index
  * by their last use. */
 #include "common/fiber.h"
+#include "common/inline.h"
 #include "common/math/min_max.h"
 #include "common/reached.h"
 #include "server/machine/state/internal.h"
@@ -372,9 +373,9 @@ static bool evict_for_quotas(struct kv_machine *machine, const struct kv_store_p
     return true;
 }
 
-void kv_machine_evict_for_changes(struct kv_machine *machine,
-                                  const struct kv_store_point *since,
-                                  uint64_t live_before)
+KV_INLINE void kv_machine_evict_for_changes(struct kv_machine *machine,
+                                            const struct kv_store_point *since,
+                                            uint64_t live_before)
 {
     if (has_cache(machine) && evict_for_quotas(machine, since) &&
         kv_machine_live_bytes(machine) > live_before) {

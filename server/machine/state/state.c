@@ -1,5 +1,6 @@
 #include "server/machine/state/state.h"
 
+#include "common/inline.h"
 #include "server/machine/script/engine.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/store/shards/moves.h"
@@ -154,7 +155,7 @@ uint64_t kv_machine_state_hash(const struct kv_machine *machine)
            kv_moves_hash(machine->store.moves) + machine->subscribers.hash;
 }
 
-void kv_machine_count_revision(struct kv_machine *machine)
+KV_INLINE void kv_machine_count_revision(struct kv_machine *machine)
 {
     if (machine->store.changed) {
         kv_cache_forget_changed(&machine->store);

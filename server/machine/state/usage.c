@@ -2,6 +2,7 @@
  * their allocators, pins and reclamation do. Live data has the first claim: history gets what is
  * left of the limit, and when that is nothing, commands that make the live data larger are refused.
  * Spare messages of topics share that rest with history; the larger of the two is cut first. */
+#include "common/inline.h"
 #include "common/math/min_max.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/store/pack/weight.h"
@@ -179,10 +180,10 @@ static uint64_t tolerance(const struct kv_machine *machine, const struct kv_stor
                : 0;
 }
 
-int kv_machine_check_space(const struct kv_machine *machine,
-                           const struct kv_store_point *point,
-                           uint64_t live_before,
-                           struct kv_refusal *refusal)
+KV_INLINE int kv_machine_check_space(const struct kv_machine *machine,
+                                     const struct kv_store_point *point,
+                                     uint64_t live_before,
+                                     struct kv_refusal *refusal)
 {
     const uint64_t limit = kv_settings_data_limit(&machine->settings);
     const uint64_t live = kv_machine_live_bytes(machine);

@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/fiber.h"
+#include "common/inline.h"
 #include "proto/keyspace.h"
 #include "server/machine/store/bounds.h"
 #include "server/machine/store/deadlines.h"
@@ -118,7 +119,7 @@ static bool is_of_policy(const struct kv_cache_scope *scope, const struct kv_rec
            (scope->policy < KV_EVICTION_VOLATILE_LRU || record->has_expiry);
 }
 
-bool kv_cache_has(const struct kv_cache_scope *scope, const struct kv_record *record)
+KV_INLINE bool kv_cache_has(const struct kv_cache_scope *scope, const struct kv_record *record)
 {
     return is_of_policy(scope, record) || is_below_prefix(scope, record);
 }
@@ -317,7 +318,7 @@ void kv_cache_check_invariants(const struct kv_store *store)
 
 /* A key that was used within the newest eighth of the cache's span is far from eviction. The span
  * is a revision for each key, or less if the evicted keys show that revisions write many keys. */
-int64_t kv_cache_stale_age(struct kv_store *store, const struct kv_cache_scope *scope)
+KV_APART int64_t kv_cache_stale_age(struct kv_store *store, const struct kv_cache_scope *scope)
 {
     struct kv_cache *cache = &store->cache;
 

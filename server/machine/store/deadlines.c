@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/fiber.h"
+#include "common/inline.h"
 #include "server/machine/store/index_key.h"
 #include "server/machine/store/shards/moves.h"
 
@@ -48,7 +49,8 @@ static bool is_unmerged(const struct kv_store *store, uint64_t due_ms, struct kv
 }
 
 /* Returns whether the indexes had all entries of the record before. */
-static bool act_on_all(struct kv_store *store, const struct kv_record *record, enum action action)
+static KV_APART bool
+act_on_all(struct kv_store *store, const struct kv_record *record, enum action action)
 {
     const struct kv_life life = kv_record_life(record);
     bool had_all = true;
@@ -173,7 +175,8 @@ uint64_t kv_deadlines_count(const struct kv_store *store)
     return kv_tree_count(&store->deadlines) + kv_tree_count(&store->moved_deadlines);
 }
 
-bool kv_deadlines_first(const struct kv_store *store, int64_t *ret_due_ms, struct kv_slice *ret_key)
+KV_INLINE bool
+kv_deadlines_first(const struct kv_store *store, int64_t *ret_due_ms, struct kv_slice *ret_key)
 {
     const struct kv_record *record = least_of(&store->deadlines);
     const struct kv_record *moved =

@@ -1,5 +1,7 @@
 #include "server/machine/store/deletions.h"
 
+#include "common/inline.h"
+
 /* The lengths and the hash (FNV-1a) are part of the snapshot's format. */
 static const uint8_t lengths[KV_DELETIONS_ROWS] = {1, 2, 3, 4, 6, 8, 12, 16, 24, 32};
 #define HASH_BASIS 2166136261u
@@ -20,7 +22,8 @@ static size_t find_cells(struct kv_slice key, size_t ret_cells[KV_DELETIONS_ROWS
     return row;
 }
 
-void kv_deletions_note(struct kv_deletions *deletions, struct kv_slice key, int64_t revision)
+KV_APART void
+kv_deletions_note(struct kv_deletions *deletions, struct kv_slice key, int64_t revision)
 {
     size_t cells[KV_DELETIONS_ROWS];
     /* A loaded history may have deletions from before the summary. */

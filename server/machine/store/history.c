@@ -4,6 +4,7 @@
 
 #include "common/assert.h"
 #include "common/fiber.h"
+#include "common/inline.h"
 #include "common/limits.h"
 
 #include <stdlib.h>
@@ -66,7 +67,7 @@ static uint64_t event_cost(const struct kv_machine_history *history,
            (record->drops ? kv_record_large(older).bytes : 0);
 }
 
-static void index_chunk(struct kv_machine_history *history, struct kv_history_chunk *chunk)
+static KV_APART void index_chunk(struct kv_machine_history *history, struct kv_history_chunk *chunk)
 {
     if (history->n_chunks == history->chunks_capacity) {
         size_t capacity = history->chunks_capacity ? history->chunks_capacity * 2 : 1;
@@ -420,7 +421,8 @@ chunk_of(const struct kv_machine_history *history, uint64_t sequence, size_t *re
     return history->chunks[chunk & (history->chunks_capacity - 1)];
 }
 
-struct kv_record *kv_history_peek(const struct kv_machine_history *history, uint64_t sequence)
+KV_APART struct kv_record *kv_history_peek(const struct kv_machine_history *history,
+                                           uint64_t sequence)
 {
     size_t at;
     const struct kv_history_chunk *chunk = chunk_of(history, sequence, &at);

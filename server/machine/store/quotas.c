@@ -1,6 +1,7 @@
 #include "server/machine/store/quotas.h"
 
 #include "common/assert.h"
+#include "common/inline.h"
 #include "server/machine/store/history.h"
 #include "server/machine/store/memory.h"
 
@@ -153,7 +154,7 @@ static void add_record(uint64_t used[KV_QUOTA_AMOUNTS], const struct kv_record *
     }
 }
 
-void kv_quotas_note_any(struct kv_quotas *quotas, const struct kv_record *record, int sign)
+KV_APART void kv_quotas_note_any(struct kv_quotas *quotas, const struct kv_record *record, int sign)
 {
     const struct kv_slice key = kv_record_key(record);
 

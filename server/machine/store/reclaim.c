@@ -2,6 +2,7 @@
  * ended, and what pins held. Nothing here changes an answer. */
 #include "common/assert.h"
 #include "common/fiber.h"
+#include "common/inline.h"
 #include "server/machine/store/deadlines.h"
 #include "server/machine/store/memory.h"
 #include "server/machine/store/store.h"
@@ -113,7 +114,7 @@ static void prefetch_events(struct kv_store *store, struct kv_record *const *rec
 }
 
 /* Reclaims up to KV_TREE_PREFETCH_KEYS events, and at most `most`. Returns how many. */
-static size_t reclaim_events(struct kv_store *store, size_t most)
+static KV_FLAT size_t reclaim_events(struct kv_store *store, size_t most)
 {
     struct kv_record *records[KV_TREE_PREFETCH_KEYS];
     size_t n = 0, n_taken = 0;
@@ -145,28 +146,34 @@ static bool reclaim_history(struct kv_store *store, size_t n)
     return true;
 }
 
-/* Frees one element of a collection that ended. False: there is none left. */
-static bool reclaim_element(struct kv_store *store, uint64_t id)
+/* Frees up to `most` elements of a collection that ended. Returns how many. */
+static size_t reclaim_run(struct kv_store *store, uint64_t id, size_t most)
 {
+    const struct kv_record *found[KV_TREE_LEAF_RECORDS];
     uint8_t prefix[KV_COLLECTION_ID_BYTES];
     struct kv_tree_cursor cursor;
-    struct kv_record *record;
+    size_t n = 0;
 
     kv_put_u64_be(prefix, id);
     kv_tree_seek(&store->elements, kv_slice_of(prefix, sizeof prefix), &cursor);
-    record = kv_tree_cursor_get(&cursor);
-    if (!record || memcmp(record->bytes, prefix, sizeof prefix) != 0) {
-        return false;
+    while (n < most && n < KV_TREE_LEAF_RECORDS && (found[n] = kv_tree_cursor_get(&cursor)) &&
+           kv_get_u64_be(found[n]->bytes) == id) {
+        kv_tree_next(&cursor);
+        n++;
     }
-    if (record->type == KV_MACHINE_TYPE_ZSET && !record->tombstone) {
-        kv_zset_index_remove(store, record);
+    for (size_t i = 0; i < n; i++) {
+        const struct kv_record *record = found[i];
+
+        if (record->type == KV_MACHINE_TYPE_ZSET && !record->tombstone) {
+            kv_zset_index_remove(store, record);
+        }
+        if (!record->tombstone) {
+            kv_deadlines_remove(store, record);
+        }
+        kv_tree_retire_record(&store->elements,
+                              kv_tree_remove(&store->elements, kv_record_key(record)));
     }
-    if (!record->tombstone) {
-        kv_deadlines_remove(store, record);
-    }
-    record = kv_tree_remove(&store->elements, kv_record_key(record));
-    kv_tree_retire_record(&store->elements, record);
-    return true;
+    return n;
 }
 
 /* Elements of the collection that ended longest ago. Its events are gone, since they lie before
@@ -176,9 +183,10 @@ static bool reclaim_elements(struct kv_store *store, size_t n)
     struct kv_dropped *dropped = &store->dropped;
     const size_t mark = kv_copies_mark(&store->copies);
 
-    for (; n > 0 && dropped->n > 0; n--) {
-        kv_fiber_step();
-        if (!reclaim_element(store, dropped->ids[dropped->first])) {
+    for (size_t done = 0; n > 0 && dropped->n > 0; n -= done > 0 ? done : 1) {
+        kv_fiber_step_by(1 + done);
+        done = reclaim_run(store, dropped->ids[dropped->first], n);
+        if (done == 0) {
             dropped->first = (dropped->first + 1) % dropped->capacity;
             dropped->n--;
             store->counts.freed_collections++;

@@ -1,6 +1,7 @@
 #include "server/machine/store/record.h"
 
 #include "common/assert.h"
+#include "common/inline.h"
 #include "server/machine/store/memory.h"
 
 #include <stddef.h>
@@ -71,10 +72,10 @@ struct kv_record *kv_record_new(struct kv_slabs *slabs, struct kv_slice key, siz
     return new_record(slabs, key, value_size, 0);
 }
 
-static struct kv_record *new_with_numbers(struct kv_slabs *slabs,
-                                          struct kv_slice key,
-                                          size_t value_size,
-                                          struct kv_life life)
+static KV_APART struct kv_record *new_with_numbers(struct kv_slabs *slabs,
+                                                   struct kv_slice key,
+                                                   size_t value_size,
+                                                   struct kv_life life)
 {
     const int64_t numbers[] = {
         life.expires_at_ms, life.lease_id, life.fields_due_ms, (int64_t)life.flags};
@@ -96,10 +97,10 @@ static struct kv_record *new_with_numbers(struct kv_slabs *slabs,
     return record;
 }
 
-struct kv_record *kv_record_new_living(struct kv_slabs *slabs,
-                                       struct kv_slice key,
-                                       size_t value_size,
-                                       const struct kv_life *life)
+KV_FLAT struct kv_record *kv_record_new_living(struct kv_slabs *slabs,
+                                               struct kv_slice key,
+                                               size_t value_size,
+                                               const struct kv_life *life)
 {
     struct kv_record *record =
         life->expires_at_ms | life->lease_id | life->fields_due_ms | (int64_t)life->flags
@@ -119,7 +120,7 @@ static int64_t next_number(const uint8_t **p, bool is_there)
     return number;
 }
 
-struct kv_life kv_record_life(const struct kv_record *record)
+KV_INLINE struct kv_life kv_record_life(const struct kv_record *record)
 {
     struct kv_life life = {.by_redis = record && record->by_redis,
                            .is_short = record && record->is_short};
@@ -183,7 +184,7 @@ static uint64_t key_hash(const struct kv_record *record)
     return kv_xxh3_seeded(record->bytes, content_size(record), XXH3_64bits(head, sizeof head));
 }
 
-uint64_t kv_record_hash(const struct kv_record *record)
+KV_FLAT uint64_t kv_record_hash(const struct kv_record *record)
 {
     if (record->is_element) {
         return kv_xxh3_seeded(record->bytes,

@@ -3,6 +3,7 @@
 
 #include "common/assert.h"
 #include "common/fiber.h"
+#include "common/inline.h"
 #include "server/machine/store/deadlines.h"
 #include "server/machine/store/elements_index.h"
 #include "server/machine/store/pack/weight.h"
@@ -160,7 +161,7 @@ version_at(struct kv_store *store, const struct kv_record *newest, int64_t revis
     return record;
 }
 
-const struct kv_record *
+KV_APART const struct kv_record *
 kv_store_record_at(struct kv_store *store, const struct kv_record *newest, int64_t revision)
 {
     const int64_t base = store->history.base_revision;
@@ -356,7 +357,7 @@ static void count_version(struct kv_store *store, struct kv_record *record, bool
     kv_fiber_step_by(record->value_size / KV_FIBER_STEP_BYTES);
 }
 
-static void commit(struct kv_store *store, struct kv_record *record, bool keeps_collection)
+static KV_FLAT void commit(struct kv_store *store, struct kv_record *record, bool keeps_collection)
 {
     put_version(store, record);
     classify(store, record);

@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/fiber.h"
+#include "common/inline.h"
 #include "common/math/min_max.h"
 #include "server/machine/store/deadlines.h"
 #include "server/machine/store/zset_index.h"
@@ -216,7 +217,8 @@ static const struct kv_record *at_revision(const struct kv_collection *collectio
     return newest && !newest->tombstone ? newest : NULL;
 }
 
-const struct kv_record *kv_element_find(struct kv_collection *collection, struct kv_slice name)
+KV_INLINE const struct kv_record *kv_element_find(struct kv_collection *collection,
+                                                  struct kv_slice name)
 {
     kv_fiber_step();
     return at_revision(
@@ -234,8 +236,8 @@ static bool is_change_short(const struct kv_collection *collection)
             (collection->has_new_id && store->writer != KV_WRITER_NONE));
 }
 
-const struct kv_record *kv_element_commit(struct kv_collection *collection,
-                                          struct kv_record *record)
+KV_FLAT const struct kv_record *kv_element_commit(struct kv_collection *collection,
+                                                  struct kv_record *record)
 {
     struct kv_store *store = collection->store;
     struct kv_record *older = kv_tree_put(&store->elements, record);

@@ -1,5 +1,6 @@
 /* The user of a connection, by the directory of its thread. */
 #include "common/format.h"
+#include "common/inline.h"
 #include "server/net/net_internal.h"
 
 void kv_login_refresh(struct kv_net_thread *thread)
@@ -51,7 +52,7 @@ __attribute__((noinline)) static void find_user(struct kv_conn *conn,
     login->directory_number = conn->tls.stage == KV_CONN_DECIDED ? directory->number : 0;
 }
 
-const struct kv_conn_login *kv_login_of(struct kv_conn *conn)
+KV_INLINE const struct kv_conn_login *kv_login_of(struct kv_conn *conn)
 {
     const struct kv_directory *directory = conn->thread->login.directory;
 
@@ -87,7 +88,7 @@ static int refuse_certificate(const struct kv_conn *conn, struct kv_error *ret_e
                               "--certificate)");
 }
 
-int kv_login_check(struct kv_conn *conn, struct kv_error *ret_error)
+KV_INLINE int kv_login_check(struct kv_conn *conn, struct kv_error *ret_error)
 {
     const struct kv_conn_login *login = kv_login_of(conn);
 

@@ -1,6 +1,7 @@
 #include "server/net/pipeline/answer_order.h"
 
 #include "common/assert.h"
+#include "common/inline.h"
 
 #include <stdlib.h>
 
@@ -24,7 +25,7 @@ static struct kv_answer_place *place_of(const struct kv_answer_order *order, uin
     return &order->places[number & (order->capacity - 1)];
 }
 
-static int grow(struct kv_answer_order *order)
+static KV_APART int grow(struct kv_answer_order *order)
 {
     struct kv_answer_order larger = *order;
 
@@ -110,11 +111,11 @@ struct kv_net_large *kv_answer_order_forget(struct kv_answer_order *order)
     return all;
 }
 
-int kv_answer_order_end(struct kv_answer_order *order, uint64_t number, struct kv_output *out)
+/* Moves the answers that are done, and next in order, to the output. */
+static KV_APART int release_done(struct kv_answer_order *order, struct kv_output *out)
 {
     int status = 0;
 
-    place_of(order, number)->is_done = true;
     while (order->first < order->next && place_of(order, order->first)->is_done) {
         const struct kv_answer_place *place = place_of(order, order->first++);
 
@@ -135,4 +136,18 @@ int kv_answer_order_end(struct kv_answer_order *order, uint64_t number, struct k
         }
     }
     return status;
+}
+
+KV_INLINE int
+kv_answer_order_end(struct kv_answer_order *order, uint64_t number, struct kv_output *out)
+{
+    struct kv_answer_place *place = place_of(order, number);
+
+    place->is_done = true;
+    if (number == order->first && order->held.size == 0 && !place->large &&
+        (number + 1 == order->next || !place_of(order, number + 1)->is_done)) {
+        order->first++;
+        return 0;
+    }
+    return release_done(order, out);
 }

@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/budget.h"
+#include "common/inline.h"
 #include "common/math/min_max.h"
 #include "proto/gates.h"
 #include "proto/pack.h"
@@ -215,7 +216,7 @@ static bool take_permits(struct kv_conn *conn, const struct kv_pipeline_command 
 }
 
 /* Tells whether the checked command can be sent, or refused, now. Takes permits and a session. */
-static bool
+static KV_INLINE bool
 is_ready(struct kv_conn *conn, const struct kv_pipeline_command *command, int *ret_status)
 {
     const struct kv_pipeline *pipeline = kv_pipeline_of(conn);
@@ -258,7 +259,7 @@ static int stamp(struct kv_conn *conn, struct kv_pipeline_command *command)
 
 /* The node needs only the size of a read. While the cluster has an older version of the machine,
  * the bytes show which version the request needs. */
-static int make_bytes(struct kv_conn *conn, const struct kv_pipeline_command *command)
+static KV_INLINE int make_bytes(struct kv_conn *conn, const struct kv_pipeline_command *command)
 {
     struct kv_pipeline *pipeline = kv_pipeline_of(conn);
     struct kv_decoded_request *decoded = &pipeline->decoded;
@@ -344,7 +345,7 @@ static int render_long(const struct kv_op *op, const Kv__Reply *reply, struct kv
 }
 
 /* Sends the checked command, which is ready, or refuses it. */
-static int submit(struct kv_conn *conn, struct kv_pipeline_command *command)
+static KV_INLINE int submit(struct kv_conn *conn, struct kv_pipeline_command *command)
 {
     struct kv_pipeline *pipeline = kv_pipeline_of(conn);
     struct kv_decoded_request *decoded = &pipeline->decoded;
@@ -452,7 +453,8 @@ static enum kv_command_class joining_class(struct kv_conn *conn,
 
 /* Makes the checked command a group with the commands at the front of *rest, if these mix reads and
  * writes. Otherwise each run of writes would take a commit (RE2). */
-static void gather(struct kv_conn *conn, struct kv_pipeline_command *first, struct kv_slice *rest)
+static KV_APART void
+gather(struct kv_conn *conn, struct kv_pipeline_command *first, struct kv_slice *rest)
 {
     struct kv_pipeline *pipeline = kv_pipeline_of(conn);
     const uint32_t room = group_room(conn);
@@ -590,7 +592,8 @@ void kv_pipeline_wake(struct kv_conn *conn)
 
 /* ---------------------------------------------------------------- answers of the core */
 
-void kv_pipeline_receive(struct kv_conn *conn, struct kv_net_answer *answer, struct kv_slice bytes)
+KV_INLINE void
+kv_pipeline_receive(struct kv_conn *conn, struct kv_net_answer *answer, struct kv_slice bytes)
 {
     struct kv_pipeline *pipeline = kv_pipeline_of(conn);
     struct kv_pipeline_command *command = (struct kv_pipeline_command *)answer->request;

@@ -1,4 +1,5 @@
 /* A request from its admission to its last answer: what it holds, its bytes and its lines. */
+#include "common/inline.h"
 #include "server/net/net_internal.h"
 
 #include <stdlib.h>
@@ -182,7 +183,7 @@ static struct kv_lane *hold_lane_of(struct kv_conn *conn, const struct kv_direct
     return hold(user && lane && lane->state == user->state ? lane : kv_usage_lane_of(conn));
 }
 
-void kv_usage_begin(struct kv_net_request *request)
+KV_INLINE void kv_usage_begin(struct kv_net_request *request)
 {
     struct kv_conn *conn = request->conn;
     /* Admission has made it current. */

@@ -1,4 +1,5 @@
 /* The check of slots for what the machine does not answer, and for clients that cannot route. */
+#include "common/inline.h"
 #include "common/text/quote.h"
 #include "proto/bytes.h"
 #include "server/machine/access/users.h"
@@ -150,7 +151,7 @@ static bool awaits_takeover(struct kv_node *node, struct kv_op *op)
 
 /* A forwarded write has passed at its own node. While the cluster is founded, the leader proposes
  * no write before its first entry. */
-bool kv_node_screen_write(struct kv_node *node, struct kv_op *op)
+KV_APART bool kv_node_screen_write(struct kv_node *node, struct kv_op *op)
 {
     return !op->listener || !node->shards.table ||
            (admits_client(node, op) && !kv_node_hold_in_order(node, op) &&

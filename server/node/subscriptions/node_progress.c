@@ -1,5 +1,6 @@
 /* Progress requests (op->is_progress): up to which revision have all subscriptions of a listener
  * received everything? The listener counts those that are not live, so no request looks at them. */
+#include "common/inline.h"
 #include "common/reached.h"
 #include "server/node/node_internal.h"
 
@@ -13,7 +14,7 @@ void kv_node_progress(struct kv_node *node, struct kv_op *op)
     kv_node_move(node, op, KV_OP_PROGRESS);
 }
 
-void kv_node_progress_wake(struct kv_node *node, struct kv_listener *listener)
+KV_APART void kv_node_progress_wake(struct kv_node *node, struct kv_listener *listener)
 {
     struct kv_op *op = listener->progress;
 

@@ -4,6 +4,7 @@
 
 #include "common/assert.h"
 #include "common/budget.h"
+#include "common/inline.h"
 #include "common/math/min_max.h"
 #include "common/reached.h"
 #include "server/machine/access/users.h"
@@ -361,7 +362,7 @@ static void fail_too_long(struct kv_node *node, struct kv_op *op)
         bytes_max());
 }
 
-void kv_subscription_submit(struct kv_node *node, struct kv_op *op)
+KV_APART void kv_subscription_submit(struct kv_node *node, struct kv_op *op)
 {
     struct kv_subscriptions *subs = &node->subscriptions;
     struct kv_subscription *sub;

@@ -1,6 +1,7 @@
 #include "server/machine/commands/cluster/access.h"
 
 #include "common/fiber.h"
+#include "common/inline.h"
 #include "common/reached.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/store/deadlines.h"
@@ -27,7 +28,8 @@ void kv_machine_on_trial(struct kv_machine *machine, kv_trial_fn fn, void *arg)
 
 /* ---------------------------------------------------------------- the caller */
 
-void kv_caller_open(struct kv_machine *machine, uint64_t identity, struct kv_caller *ret_caller)
+KV_INLINE void
+kv_caller_open(struct kv_machine *machine, uint64_t identity, struct kv_caller *ret_caller)
 {
     struct kv_users *users = &machine->users;
     struct kv_user *user;

@@ -1,5 +1,6 @@
 #include "server/machine/store/pack/chunk.h"
 
+#include "common/inline.h"
 #include "server/machine/store/memory.h"
 
 #include <stdlib.h>
@@ -22,7 +23,7 @@ static size_t records_bytes(size_t capacity)
     return (capacity > 0 ? capacity : 1) * sizeof(struct kv_record *);
 }
 
-struct kv_history_chunk *kv_chunk_new(size_t capacity, struct kv_slabs *slabs)
+KV_APART struct kv_history_chunk *kv_chunk_new(size_t capacity, struct kv_slabs *slabs)
 {
     struct kv_history_chunk *chunk = kv_machine_alloc(sizeof *chunk);
 

@@ -6,6 +6,8 @@
  *         the fields are kept once. */
 #include "server/machine/store/pack/pack.h"
 
+#include "common/inline.h"
+
 #include <string.h>
 
 enum { LIFE_NUMBERS = 4 };
@@ -92,7 +94,8 @@ static void set_value(struct kv_table_draft *draft, size_t row, struct kv_slice 
     }
 }
 
-struct kv_table *kv_pack_new(struct kv_record *const *records, size_t n, struct kv_slabs *slabs)
+KV_FLAT struct kv_table *
+kv_pack_new(struct kv_record *const *records, size_t n, struct kv_slabs *slabs)
 {
     const size_t n_texts = common_texts(records, n);
     struct kv_table_draft draft;
@@ -147,7 +150,7 @@ get_value(const struct kv_table *pack, size_t row, const uint64_t *numbers, uint
 }
 
 /* The record has KV_RECORD_COPY_BYTES. */
-static void unpack(const struct kv_table *pack, size_t row, struct kv_record *record)
+static KV_FLAT void unpack(const struct kv_table *pack, size_t row, struct kv_record *record)
 {
     uint64_t numbers[KV_TABLE_NUMBERS_MAX];
     size_t key_size, value_size;
@@ -176,7 +179,8 @@ static void unpack(const struct kv_table *pack, size_t row, struct kv_record *re
     }
 }
 
-struct kv_record *kv_pack_copy(const struct kv_table *pack, size_t row, struct kv_copies *copies)
+KV_APART struct kv_record *
+kv_pack_copy(const struct kv_table *pack, size_t row, struct kv_copies *copies)
 {
     struct kv_record *record = kv_copies_begin(copies);
 

@@ -2,6 +2,7 @@
 #include "server/machine/store/pack/table.h"
 
 #include "common/assert.h"
+#include "common/inline.h"
 #include "common/math/min_max.h"
 
 #include <lz4.h>
@@ -187,7 +188,8 @@ static unsigned search_words(const uint8_t *rows, size_t stride, size_t n_rows, 
     return (unsigned)row;
 }
 
-unsigned kv_table_search(const struct kv_table *table, struct kv_slice key, bool *ret_equal)
+KV_APART unsigned
+kv_table_search(const struct kv_table *table, struct kv_slice key, bool *ret_equal)
 {
     const struct kv_table_texts texts = *kv_table_texts_of(table, 0);
     struct probe probe;
@@ -211,7 +213,7 @@ unsigned kv_table_search(const struct kv_table *table, struct kv_slice key, bool
     return row + (order < 0);
 }
 
-bool kv_table_has_key(const struct kv_table *table, size_t row, struct kv_slice key)
+KV_APART bool kv_table_has_key(const struct kv_table *table, size_t row, struct kv_slice key)
 {
     const struct kv_table_texts texts = *kv_table_texts_of(table, 0);
     const struct kv_slice kept = kept_at(table, &texts, row);

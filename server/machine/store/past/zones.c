@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/fiber.h"
+#include "common/inline.h"
 #include "common/math/min_max.h"
 #include "common/reached.h"
 #include "server/machine/store/memory.h"
@@ -57,7 +58,7 @@ static struct kv_slice cut(struct kv_slice key)
 }
 
 /* Returns the index of the zone that has the name: a cut key, or the start of a zone. */
-static size_t find(const struct kv_zones *zones, struct kv_slice name)
+static KV_APART size_t find(const struct kv_zones *zones, struct kv_slice name)
 {
     size_t low = 0;
 
@@ -191,7 +192,7 @@ static size_t score(const struct kv_zones *zones, size_t i, int64_t oldest)
 }
 
 /* Joins zones if an event could make too many. It frees a quarter at once, to be needed seldom. */
-static void make_room(struct kv_store *store)
+static KV_APART void make_room(struct kv_store *store)
 {
     struct kv_zones *zones = &store->past.zones;
     const int64_t oldest = kv_store_long_oldest(store);
@@ -229,7 +230,7 @@ static bool starts_like(const struct kv_zone *zone, struct kv_slice key)
 
 /* Opens a zone for the key. It joins the nearest open zone on each side, if the gap to it has the
  * key's first byte and no neighbour. */
-static struct kv_zone *open_zone(struct kv_store *store, struct kv_slice key)
+static KV_APART struct kv_zone *open_zone(struct kv_store *store, struct kv_slice key)
 {
     struct kv_zones *zones = &store->past.zones;
     size_t first = split(zones, cut(key), false), end = split(zones, cut(key), true);
@@ -289,7 +290,7 @@ static void close_gap(struct kv_store *store, struct kv_slice key)
     zones->all[at].is_open = false;
 }
 
-void kv_zones_close(struct kv_store *store, struct kv_slice key)
+KV_APART void kv_zones_close(struct kv_store *store, struct kv_slice key)
 {
     if (find_for_event(&store->past.zones, cut(key))->is_open) {
         const size_t mark = kv_copies_mark(&store->copies);

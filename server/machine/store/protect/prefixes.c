@@ -1,5 +1,6 @@
 #include "server/machine/store/protect/prefixes.h"
 
+#include "common/inline.h"
 #include "server/machine/store/memory.h"
 
 #include <stdlib.h>
@@ -94,9 +95,8 @@ void kv_protected_remove(struct kv_protected *set, struct kv_slice prefix)
 
 /* All names between a prefix and one of its keys begin with that prefix. So the greatest listed
  * prefix up to the key decides. */
-bool kv_protected_find(const struct kv_protected *set,
-                       struct kv_slice key,
-                       struct kv_slice *ret_prefix)
+KV_APART bool
+kv_protected_find(const struct kv_protected *set, struct kv_slice key, struct kv_slice *ret_prefix)
 {
     const size_t at = kv_protected_place(set, key);
     const size_t n = at + is_at(set, at, key);

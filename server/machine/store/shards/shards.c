@@ -1,6 +1,7 @@
 #include "server/machine/store/shards/shards.h"
 
 #include "common/assert.h"
+#include "common/inline.h"
 #include "proto/bytes.h"
 #include "server/machine/store/memory.h"
 
@@ -125,10 +126,10 @@ static void add_to_slot(struct kv_shards *shards, struct kv_slice key, struct kv
     add(&shards->by_state[shards->table->states[slot]], &count);
 }
 
-void kv_shards_note_any(struct kv_shards *shards,
-                        const struct kv_record *older,
-                        const struct kv_record *record,
-                        int sign)
+KV_APART void kv_shards_note_any(struct kv_shards *shards,
+                                 const struct kv_record *older,
+                                 const struct kv_record *record,
+                                 int sign)
 {
     const struct kv_slot_count gone = count_of(older, -sign);
     struct kv_slot_count change = count_of(record, sign);

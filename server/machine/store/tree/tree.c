@@ -7,6 +7,7 @@
 #include "server/machine/store/tree/tree.h"
 
 #include "common/assert.h"
+#include "common/inline.h"
 #include "server/machine/store/tree/tree_internal.h"
 
 #include <string.h>
@@ -43,7 +44,7 @@ static void release_separator(struct kv_tree *tree, struct separator *separator)
     }
 }
 
-void kv_tree_free_node(struct kv_tree *tree, struct kv_tree_node *node)
+KV_APART void kv_tree_free_node(struct kv_tree *tree, struct kv_tree_node *node)
 {
     if (!kv_tree_is_leaf(node)) {
         for (unsigned i = 0; i < node->n; i++) {
@@ -68,7 +69,7 @@ static void copy_entries(struct kv_tree_node *to,
     memmove(to->live + to_at, from->live + from_at, n * sizeof to->live[0]);
 }
 
-struct kv_tree_node *
+KV_APART struct kv_tree_node *
 kv_tree_copy_node(struct kv_tree *tree, const struct kv_tree_node *node, unsigned capacity)
 {
     struct kv_tree_node *copy = new_node(tree, node->height, capacity);
@@ -270,10 +271,10 @@ static void insert_child(struct kv_tree_node *node,
 
 /* Moves the upper part of a full node into a new one, from `keep` on; *ret_separator is its least
  * key. */
-static struct kv_tree_node *split_node(struct kv_tree *tree,
-                                       struct kv_tree_node *node,
-                                       unsigned keep,
-                                       struct separator **ret_separator)
+static KV_APART struct kv_tree_node *split_node(struct kv_tree *tree,
+                                                struct kv_tree_node *node,
+                                                unsigned keep,
+                                                struct separator **ret_separator)
 {
     struct kv_tree_node *right = new_node(tree, node->height, node->capacity);
     struct kv_pack_key memory;
@@ -297,11 +298,11 @@ static struct kv_tree_node *split_node(struct kv_tree *tree,
 
 /* Hangs the new right sibling of path level `level` into its parent, splitting upwards as needed.
  */
-static void hang_sibling(struct kv_tree *tree,
-                         struct kv_tree_path *path,
-                         unsigned level,
-                         struct kv_tree_node *right,
-                         struct separator *separator)
+static KV_APART void hang_sibling(struct kv_tree *tree,
+                                  struct kv_tree_path *path,
+                                  unsigned level,
+                                  struct kv_tree_node *right,
+                                  struct separator *separator)
 {
     while (level > 0) {
         struct kv_tree_node *parent = path->steps[level - 1].node;
@@ -369,7 +370,7 @@ static void insert_record(struct kv_tree *tree, struct kv_record *record)
     kv_tree_forget_path(tree);
 }
 
-struct kv_record *kv_tree_put(struct kv_tree *tree, struct kv_record *record)
+KV_FLAT struct kv_record *kv_tree_put(struct kv_tree *tree, struct kv_record *record)
 {
     struct kv_record *former;
     struct kv_tree_node *leaf;
@@ -468,7 +469,7 @@ static bool merge_children(struct kv_tree *tree, struct kv_tree_node *parent, un
 
 /* After a removal: empty nodes go, small ones join a neighbour, a root with one child gives way to
  * it. All that are freed are owned: they were on the path, or are made so here. */
-static void tidy(struct kv_tree *tree)
+static KV_APART void tidy(struct kv_tree *tree)
 {
     const struct kv_tree_path *path = &tree->path;
     bool changed = false;
@@ -503,7 +504,7 @@ static void tidy(struct kv_tree *tree)
 }
 
 /* Takes the key's record out, if it is this one (NULL: whichever). */
-static struct kv_record *
+static KV_FLAT struct kv_record *
 remove_record(struct kv_tree *tree, struct kv_slice key, const struct kv_record *only)
 {
     struct kv_record *record;

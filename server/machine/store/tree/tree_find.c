@@ -5,6 +5,7 @@
  * leads from the present root to some leaf, and that leaf's keys show whether it is the right one.
  */
 #include "common/assert.h"
+#include "common/inline.h"
 #include "server/machine/store/tree/tree_internal.h"
 
 enum {
@@ -135,7 +136,7 @@ bool kv_tree_locate_in_run(const struct kv_tree *tree,
     return *ret_is_there || is_between_records(path, *ret_at) || kv_tree_leads_to(path, key);
 }
 
-struct kv_record *kv_tree_find(const struct kv_tree *tree, struct kv_slice key)
+KV_FLAT struct kv_record *kv_tree_find(const struct kv_tree *tree, struct kv_slice key)
 {
     const struct kv_tree_node *leaf;
     struct kv_tree_path path;
@@ -268,7 +269,7 @@ static void fetch_records(struct descent *descents, size_t n)
     }
 }
 
-void kv_tree_prefetch_many(struct kv_tree *tree, const struct kv_slice *keys, size_t n_keys)
+KV_FLAT void kv_tree_prefetch_many(struct kv_tree *tree, const struct kv_slice *keys, size_t n_keys)
 {
     struct descent descents[KV_TREE_PREFETCH_KEYS];
     uint32_t last_hash = UINT32_MAX;

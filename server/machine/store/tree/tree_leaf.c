@@ -3,6 +3,7 @@
  * A pack never changes. A row that is replaced or removed only leaves `rows`. So the copies of a
  * leaf for pins, and the halves of a split, share its pack. */
 #include "common/assert.h"
+#include "common/inline.h"
 #include "server/machine/store/tree/tree_internal.h"
 
 #include <string.h>
@@ -31,7 +32,8 @@ kv_leaf_key(const struct kv_tree_node *leaf, unsigned at, struct kv_pack_key *me
                                        : kv_record_key(*kv_leaf_link(leaf, at));
 }
 
-unsigned kv_leaf_search_both(const struct kv_tree_node *leaf, struct kv_slice key, bool *ret_equal)
+KV_FLAT unsigned
+kv_leaf_search_both(const struct kv_tree_node *leaf, struct kv_slice key, bool *ret_equal)
 {
     unsigned index = 0, row;
 

@@ -1,5 +1,6 @@
 /* be64toh */
 #define _DEFAULT_SOURCE
+#include "common/inline.h"
 #include "server/machine/store/tree/tree_internal.h"
 
 #include <endian.h>
@@ -96,7 +97,7 @@ static bool has_keys(const struct kv_tree_node *node)
     return node->n > (kv_tree_is_leaf(node) ? 0 : 1);
 }
 
-static void set_skip(struct kv_tree_node *node, size_t skip)
+static KV_APART void set_skip(struct kv_tree_node *node, size_t skip)
 {
     keep_common(node, kv_tree_key_in(node), skip);
     if (kv_tree_is_leaf(node)) {
@@ -182,7 +183,8 @@ static unsigned lower_bound(const struct kv_tree_node *node, unsigned low, uint6
 /* First record whose key is at or behind `key`; *ret_equal: it is that key. What the keys have in
  * common is looked at last, in one of the records, which are scattered in memory: a key that is
  * there was compared as a whole. */
-unsigned kv_tree_loose_index(const struct kv_tree_node *leaf, struct kv_slice key, bool *ret_equal)
+KV_FLAT unsigned
+kv_tree_loose_index(const struct kv_tree_node *leaf, struct kv_slice key, bool *ret_equal)
 {
     uint64_t prefix = key.size > leaf->skip ? kv_tree_prefix(key, leaf->skip) : 0;
     unsigned low, high;
@@ -274,7 +276,7 @@ unsigned kv_tree_child_position(const struct kv_tree_node *node, struct kv_slice
 }
 
 /* The separators beside the path tell. */
-bool kv_tree_leads_to(const struct kv_tree_path *path, struct kv_slice key)
+KV_APART bool kv_tree_leads_to(const struct kv_tree_path *path, struct kv_slice key)
 {
     bool has_lower = false, has_upper = false;
 

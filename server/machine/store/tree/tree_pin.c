@@ -3,6 +3,7 @@
 
 #include "common/assert.h"
 #include "common/fiber.h"
+#include "common/inline.h"
 #include "server/machine/store/memory.h"
 #include "server/machine/store/pack/chunk.h"
 #include "server/machine/store/tree/tree_internal.h"
@@ -96,7 +97,7 @@ static void retire(struct kv_tree *tree, enum retired_kind kind, void *what, siz
     tree->retired_new++;
 }
 
-void kv_tree_retire_node(struct kv_tree *tree, struct kv_tree_node *node)
+KV_APART void kv_tree_retire_node(struct kv_tree *tree, struct kv_tree_node *node)
 {
     retire(tree, RETIRED_NODE, node, kv_tree_node_bytes(node));
 }

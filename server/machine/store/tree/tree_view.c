@@ -1,5 +1,6 @@
 /* Looking: count, rank, cursors, pins' checks. Nothing here changes a tree. */
 #include "common/assert.h"
+#include "common/inline.h"
 #include "server/machine/store/tree/tree_internal.h"
 
 uint64_t kv_tree_count(const struct kv_tree *tree)
@@ -7,7 +8,7 @@ uint64_t kv_tree_count(const struct kv_tree *tree)
     return tree->live;
 }
 
-static uint64_t rank(const struct kv_tree *tree, struct kv_slice key, bool is_there)
+static KV_FLAT uint64_t rank(const struct kv_tree *tree, struct kv_slice key, bool is_there)
 {
     const struct kv_tree_node *node = tree->root;
     uint64_t before = 0;
@@ -41,21 +42,27 @@ uint64_t kv_tree_rank_of(const struct kv_tree *tree, struct kv_slice key)
 static const struct kv_tree_node *nth_leaf(const struct kv_tree *tree, uint64_t *n)
 {
     const struct kv_tree_node *node = tree->root;
-    uint64_t left = *n;
+    uint64_t left = *n, total = tree->live;
 
-    KV_ASSERT(left < tree->live);
+    KV_ASSERT(left < total);
     for (unsigned height = node->height; height > 0; height--) {
-        unsigned i = 0;
+        const uint64_t *live = node->live;
 
-#pragma GCC unroll 62
-        for (; i < INNER_CHILDREN - 1; i++) {
-            if (left < node->live[i]) {
-                break;
+        /* From the nearer end: lists and sorted sets are mostly used at their ends. */
+        if (left <= total / 2) {
+            for (; left >= *live; live++) {
+                left -= *live;
             }
-            left -= node->live[i];
+        } else {
+            live += node->n;
+            do {
+                total -= *--live;
+            } while (total > left);
+            left -= total;
         }
-        KV_ASSERT(i < node->n);
-        node = node->nodes[i];
+        KV_ASSERT((size_t)(live - node->live) < node->n);
+        total = *live;
+        node = node->nodes[live - node->live];
     }
     *n = left;
     return node;
@@ -210,7 +217,7 @@ void kv_tree_cursor_prefetch(const struct kv_tree_cursor *cursor, unsigned ahead
 }
 
 /* To the first record at or behind the key, which may lie one beyond its leaf's end. */
-static void
+static KV_APART void
 seek_record(const struct kv_tree *tree, struct kv_slice key, struct kv_tree_cursor *cursor)
 {
     const struct kv_tree_node *node = tree->root;
