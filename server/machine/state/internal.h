@@ -102,6 +102,12 @@ struct kv_machine {
     uint64_t operation;         /* number of the running operation within its entry, from 0 */
     size_t reclaim_per_entry;   /* tests lower it */
     XXH3_state_t *command_hash; /* scratch */
+    /* No state: what reads have estimated of HyperLogLogs, by the hash of the key. */
+    struct kv_hll_memo {
+        uint64_t key_hash;
+        int64_t mod_revision;
+        uint64_t estimate;
+    } hll_memos[256];
     /* Scratch for replies of several keys, in the arena. */
     Kv__KeyValue *kvs;
     Kv__KeyValue **kv_pointers;

@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/limits.h"
+#include "server/machine/types/vectors/vectors.h"
 
 #include <math.h>
 #include <string.h>
@@ -15,7 +16,7 @@ enum {
 
     INDEX_BITS = 14,
     RANK_BITS = 64 - INDEX_BITS, /* of a hash, in which zeros are counted */
-    VALUES = 64,                 /* that six bits hold */
+    VALUES = KV_REGISTER_VALUES,
 
     SHORT_ZEROS_MAX = 64,
     RUN_VALUE_MAX = 32,
@@ -89,7 +90,7 @@ static unsigned run_size(uint8_t first_byte)
     return (first_byte & 0xc0) == 0x40 ? 2 : 1;
 }
 
-static struct run read_run(const uint8_t *at)
+static inline struct run read_run(const uint8_t *at)
 {
     if (at[0] & 0x80) {
         return (struct run){(at[0] >> 2 & 0x1fu) + 1, (at[0] & 3u) + 1, 1};
@@ -98,19 +99,41 @@ static struct run read_run(const uint8_t *at)
                                 : (struct run){0, at[0] + 1u, 1};
 }
 
-/* Reads the next eight runs as one, without a value, if each has one byte. Else as read_run(). */
-static struct run read_runs(const uint8_t *at, size_t left)
-{
-    const uint64_t ones = 0x0101010101010101, halves = 0x00ff00ff00ff00ff;
-    const uint64_t word = left >= 8 ? kv_get_u64(at) : 0;
-    const uint64_t zero_runs = ~word >> 7 & ones;
-    const uint64_t lengths = word & (3 * ones | 0x3f * zero_runs);
-    const uint64_t pairs = (lengths & halves) + (lengths >> 8 & halves);
+/* Several runs in a row. */
+struct runs {
+    unsigned n, length, size;
+};
 
-    if (left < 8 || (word >> 6 & zero_runs) != 0) {
-        return read_run(at);
-    }
-    return (struct run){0, 8 + (unsigned)(pairs * 0x0001000100010001 >> 48), 8};
+static unsigned sum_of_bytes(uint64_t word)
+{
+    const uint64_t even = 0x00ff00ff00ff00ff;
+
+    return (unsigned)(((word & even) + (word >> 8 & even)) * 0x0001000100010001 >> 48);
+}
+
+/* Reads all runs that end within these eight bytes, without a branch. A byte of a mask is 0 or 1.
+ *
+ * The second byte of a long run may look like a first one. So in a row of such bytes, every other
+ * one begins a run. A carry clears the rows that begin at an even byte. */
+static inline struct runs runs_of_word(uint64_t word)
+{
+    const uint64_t all = 0x0101010101010101, even = 0x0001000100010001;
+    const uint64_t zeros = ~word >> 7 & all, alike = word >> 6 & zeros;
+    const uint64_t odd_rows = 0xff * alike + (alike & ~(alike << 8) & even);
+    const uint64_t firsts = alike & (odd_rows ^ even), seconds = firsts << 8;
+    const uint64_t singles = all & ~firsts & ~seconds;
+    const uint64_t lows = word & (3 * singles | 0x3f * (singles & zeros) | 0xff * seconds);
+    const uint64_t highs = word << 8 & 0x3f * seconds;
+    const unsigned n = (unsigned)((singles | seconds) * all >> 56);
+
+    return (struct runs){
+        n, n + sum_of_bytes(lows) + 256 * sum_of_bytes(highs), 8 - (unsigned)(firsts >> 56)};
+}
+
+static inline struct runs read_runs(const uint8_t *at, size_t left)
+{
+    return left >= 8 ? runs_of_word(kv_get_u64(at))
+                     : (struct runs){1, read_run(at).length, run_size(*at)};
 }
 
 /* Returns the size; a run without registers has none. */
@@ -136,7 +159,7 @@ static bool has_all_runs(struct kv_slice string)
 
     while (n < KV_HLL_REGISTERS && at < string.size &&
            run_size(string.data[at]) <= string.size - at) {
-        const struct run run = read_runs(string.data + at, string.size - at);
+        const struct runs run = read_runs(string.data + at, string.size - at);
 
         n += run.length;
         at += run.size;
@@ -193,11 +216,11 @@ static size_t find_run(struct kv_hll *hll, unsigned index, unsigned *ret_first)
     at = hll->near_at;
     first = hll->near_first;
     /* Stops at least one run early, for the loop below to set near_at. */
-    for (struct run runs;
+    for (struct runs runs;
          runs = read_runs(hll->bytes + at, hll->size - at),
          first + runs.length <= index &&
              first + runs.length + read_run(hll->bytes + at + runs.size).length <= index;) {
-        hll->steps += runs.size == 8 ? 8 : 1;
+        hll->steps += runs.n;
         first += runs.length;
         at += runs.size;
     }
@@ -266,19 +289,23 @@ bool kv_hll_open(struct kv_hll *hll, struct kv_slice string)
 
 void kv_hll_make_dense(struct kv_hll *hll)
 {
-    uint8_t registers[KV_HLL_REGISTERS] = {0};
+    uint8_t registers[KV_HLL_REGISTERS];
 
     if (hll->bytes[FORM_AT] == FORM_DENSE) {
         return;
     }
+    memset(registers, 0, sizeof registers);
     unite_runs(registers, kv_slice_of(hll->bytes, hll->size));
     hll->bytes[FORM_AT] = FORM_DENSE;
     hll->size = KV_HLL_DENSE_BYTES;
     hll->steps += KV_HLL_REGISTERS;
-    memset(hll->bytes + KV_HLL_HEADER_BYTES, 0, KV_HLL_DENSE_BYTES - KV_HLL_HEADER_BYTES);
-    for (unsigned i = 0; i < KV_HLL_REGISTERS; i++) {
-        (void)kv_hll_raise_group(hll->bytes + group_at(i), i, registers[i]);
-    }
+    kv_vectors()->pack(hll->bytes + KV_HLL_HEADER_BYTES, registers, KV_HLL_REGISTERS);
+}
+
+void kv_hll_raise_dense(struct kv_hll *hll, uint8_t registers[KV_HLL_REGISTERS])
+{
+    kv_vectors()->raise(registers, hll->bytes + KV_HLL_HEADER_BYTES, KV_HLL_REGISTERS);
+    kv_vectors()->pack(hll->bytes + KV_HLL_HEADER_BYTES, registers, KV_HLL_REGISTERS);
 }
 
 bool kv_hll_raise(struct kv_hll *hll, unsigned index, unsigned value)
@@ -350,14 +377,7 @@ struct kv_slice kv_hll_finish(struct kv_hll *hll)
 bool kv_hll_unite(uint8_t registers[KV_HLL_REGISTERS], struct kv_slice string)
 {
     if (kv_hll_is_dense(string)) {
-        for (unsigned i = 0; i < KV_HLL_REGISTERS; i += 4) {
-            const uint32_t group = read_group(string.data + group_at(i));
-
-            raise_to(&registers[i], group % VALUES);
-            raise_to(&registers[i + 1], (group >> 6) % VALUES);
-            raise_to(&registers[i + 2], (group >> 12) % VALUES);
-            raise_to(&registers[i + 3], group >> 18);
-        }
+        kv_vectors()->raise(registers, string.data + KV_HLL_HEADER_BYTES, KV_HLL_REGISTERS);
         return true;
     }
     if (!has_all_runs(string)) {
@@ -395,16 +415,13 @@ static double tau(double x)
     return sum / 3;
 }
 
-uint64_t kv_hll_estimate(const uint8_t registers[KV_HLL_REGISTERS])
+/* n[v] registers have the value v. */
+static uint64_t estimate_of(const unsigned n[VALUES])
 {
     const double alpha = 0.721347520444481703680; /* 1 / (2 ln 2) */
     const double m = KV_HLL_REGISTERS;
-    unsigned n[VALUES] = {0};
     double sum = 0, estimate;
 
-    for (unsigned i = 0; i < KV_HLL_REGISTERS; i++) {
-        n[registers[i]]++;
-    }
     if (n[0] == KV_HLL_REGISTERS) {
         return 0;
     }
@@ -417,4 +434,32 @@ uint64_t kv_hll_estimate(const uint8_t registers[KV_HLL_REGISTERS])
     sum += n[0] > 0 ? m * sigma(n[0] / m) : 0;
     estimate = sum > 0 ? round(alpha * m * m / sum) : INFINITY;
     return estimate < 0x1p63 ? (uint64_t)estimate : INT64_MAX;
+}
+
+uint64_t kv_hll_estimate(const uint8_t registers[KV_HLL_REGISTERS])
+{
+    unsigned n[VALUES] = {0};
+
+    kv_vectors()->tally(n, registers, KV_HLL_REGISTERS);
+    return estimate_of(n);
+}
+
+bool kv_hll_estimate_sparse(struct kv_slice string, uint64_t *ret_estimate)
+{
+    unsigned n[VALUES] = {0}, n_registers = 0;
+    size_t at = KV_HLL_HEADER_BYTES;
+
+    while (n_registers < KV_HLL_REGISTERS && at < string.size &&
+           run_size(string.data[at]) <= string.size - at) {
+        const struct run run = read_run(string.data + at);
+
+        n[run.value] += run.length;
+        n_registers += run.length;
+        at += run.size;
+    }
+    if (n_registers != KV_HLL_REGISTERS || at != string.size) {
+        return false;
+    }
+    *ret_estimate = estimate_of(n);
+    return true;
 }

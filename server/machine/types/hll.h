@@ -33,6 +33,8 @@ bool kv_hll_cached(struct kv_slice string, uint64_t *ret_estimate);
 bool kv_hll_unite(uint8_t registers[KV_HLL_REGISTERS], struct kv_slice string) KV_MUST_CHECK;
 /* At most INT64_MAX. */
 uint64_t kv_hll_estimate(const uint8_t registers[KV_HLL_REGISTERS]);
+/* Estimates from the runs of a sparse string. False: as of kv_hll_unite(). */
+bool kv_hll_estimate_sparse(struct kv_slice string, uint64_t *ret_estimate) KV_MUST_CHECK;
 
 /* What an element asks of the dense form: a value for one of the registers in a group of bytes. */
 enum { KV_HLL_GROUP_BYTES = 3 };
@@ -62,6 +64,8 @@ bool kv_hll_open(struct kv_hll *hll, struct kv_slice string) KV_MUST_CHECK;
 bool kv_hll_insert(struct kv_hll *hll, struct kv_slice element);
 bool kv_hll_raise(struct kv_hll *hll, unsigned index, unsigned value);
 void kv_hll_make_dense(struct kv_hll *hll);
+/* Gives a dense one and the registers the higher value of each pair. */
+void kv_hll_raise_dense(struct kv_hll *hll, uint8_t registers[KV_HLL_REGISTERS]);
 /* Marks the cached estimate as stale, and returns the string. */
 struct kv_slice kv_hll_finish(struct kv_hll *hll);
 

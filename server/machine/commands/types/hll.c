@@ -1,10 +1,13 @@
 /* HyperLogLogs: strings in the format of types/hll.h. */
 #include "server/machine/types/hll.h"
+#include "common/assert.h"
 #include "common/math/min_max.h"
 #include "common/reached.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/types/vectors/vectors.h"
 
 #include <string.h>
+#include <xxhash.h>
 
 /* ---------------------------------------------------------------- checks */
 
@@ -85,13 +88,18 @@ static bool is_dense(const struct stored *stored)
     return stored->string.record && kv_hll_is_dense(stored->text);
 }
 
+static int
+count_string(struct kv_machine *machine, const struct stored *stored, struct kv_answer *answer)
+{
+    return kv_machine_work(machine, 1 + stored->text.size / KV_HLL_ELEMENT_STEPS, answer);
+}
+
 static int unite(struct kv_machine *machine,
                  uint8_t *registers,
                  struct stored *stored,
                  struct kv_answer *answer)
 {
-    const int status =
-        kv_machine_work(machine, 1 + stored->text.size / KV_HLL_ELEMENT_STEPS, answer);
+    const int status = count_string(machine, stored, answer);
 
     return status || !stored->string.record || kv_hll_unite(registers, load(machine, stored))
                ? status
@@ -218,6 +226,34 @@ int kv_run_hll_add(struct kv_machine *machine, const Kv__Request *request, struc
     return status;
 }
 
+/* Each register is a step, also one that is skipped. Skipped steps become work one element at a
+ * time, because a transaction goes on with the work at which an operation has failed. */
+static int
+merge(struct kv_machine *machine, struct kv_hll *hll, uint8_t *registers, struct kv_answer *answer)
+{
+    const struct kv_slice header = {hll->bytes, KV_HLL_HEADER_BYTES};
+    int status = 0;
+
+    for (unsigned i = 0; i < KV_HLL_REGISTERS && status == 0; i++) {
+        const size_t most = kv_min_size(KV_HLL_REGISTERS - 1 - i, KV_HLL_ELEMENT_STEPS);
+        const size_t skipped =
+            kv_hll_is_dense(header) ? most : kv_vectors()->skip(registers + i + 1, most, 0);
+
+        if (registers[i] > 0 && kv_hll_raise(hll, i, registers[i])) {
+            KV_REACHED("hll-merged");
+        }
+        hll->steps++;
+        status = count_steps(machine, hll, answer);
+        hll->steps += skipped;
+        status = status ? status : count_steps(machine, hll, answer);
+        i += (unsigned)skipped;
+    }
+    if (kv_hll_is_dense(header)) {
+        kv_hll_raise_dense(hll, registers);
+    }
+    return status;
+}
+
 int kv_run_hll_merge(struct kv_machine *machine,
                      const Kv__Request *request,
                      struct kv_answer *answer)
@@ -239,13 +275,7 @@ int kv_run_hll_merge(struct kv_machine *machine,
             kv_hll_make_dense(&change.hll);
         }
     }
-    for (unsigned i = 0; i < KV_HLL_REGISTERS && status == 0; i++) {
-        if (registers[i] > 0 && kv_hll_raise(&change.hll, i, registers[i])) {
-            KV_REACHED("hll-merged");
-        }
-        change.hll.steps++;
-        status = count_steps(machine, &change.hll, answer);
-    }
+    status = status ? status : merge(machine, &change.hll, registers, answer);
     kv__done_result__init(&answer->result.done);
     if (status == 0) {
         status = commit_change(machine, &change, answer);
@@ -258,30 +288,91 @@ int kv_run_hll_merge(struct kv_machine *machine,
 
 /* ---------------------------------------------------------------- counts */
 
+/* False: the registers are corrupt. */
+static bool estimate(struct kv_slice string, uint64_t *ret_estimate)
+{
+    uint8_t registers[KV_HLL_REGISTERS];
+
+    if (!kv_hll_is_dense(string)) {
+        return kv_hll_estimate_sparse(string, ret_estimate);
+    }
+    memset(registers, 0, sizeof registers);
+    KV_ASSERT(kv_hll_unite(registers, string));
+    *ret_estimate = kv_hll_estimate(registers);
+    return true;
+}
+
+/* As estimate(), through the machine's memos. Not for a write: its key may have several versions
+ * of one revision, and its result must not depend on the node. */
+static bool recall(struct kv_machine *machine, struct stored *stored, uint64_t *ret_estimate)
+{
+    const struct kv_record *record = stored->string.record;
+    const uint64_t key_hash = XXH3_64bits(record->bytes, kv_record_key_size(record));
+    struct kv_hll_memo *memo =
+        &machine->hll_memos[key_hash % (sizeof machine->hll_memos / sizeof *memo)];
+
+    if (memo->key_hash != key_hash || memo->mod_revision != record->mod_revision) {
+        if (!estimate(load(machine, stored), ret_estimate)) {
+            return false;
+        }
+        /* A trial that gives up has not loaded all pages. */
+        *memo = (struct kv_hll_memo){
+            key_hash, machine->store.gave_up ? 0 : record->mod_revision, *ret_estimate};
+    }
+    *ret_estimate = memo->estimate;
+    return true;
+}
+
+static int
+count_one(struct kv_machine *machine, const Kv__HllCount *command, struct kv_answer *answer)
+{
+    uint64_t *count = &answer->result.count.count;
+    struct stored stored;
+    bool is_sound;
+    int status = read_hll(machine, command->keys[0], command->at_revision, &stored, answer);
+
+    /* A read cannot store an estimate, so only a string from redis has one. */
+    if (status != 0 || (stored.string.record && kv_hll_cached(stored.text, count))) {
+        return status;
+    }
+    status = count_string(machine, &stored, answer);
+    if (status != 0 || !stored.string.record) {
+        return status;
+    }
+    is_sound = machine->reading && command->at_revision == 0
+                   ? recall(machine, &stored, count)
+                   : estimate(load(machine, &stored), count);
+    return is_sound ? 0 : refuse_string(KV__HLL_FAULT__HLL_FAULT_REGISTERS, answer);
+}
+
+static int
+count_union(struct kv_machine *machine, const Kv__HllCount *command, struct kv_answer *answer)
+{
+    uint8_t registers[KV_HLL_REGISTERS] = {0};
+    int status = 0;
+
+    for (size_t i = 0; i < command->n_keys && status == 0; i++) {
+        struct stored stored;
+
+        status = read_hll(machine, command->keys[i], command->at_revision, &stored, answer);
+        status = status ? status : unite(machine, registers, &stored, answer);
+    }
+    answer->result.count.count = kv_hll_estimate(registers);
+    return status;
+}
+
 int kv_run_hll_count(struct kv_machine *machine,
                      const Kv__Request *request,
                      struct kv_answer *answer)
 {
     const Kv__HllCount *command = request->hll_count;
-    Kv__CountResult *result = &answer->result.count;
-    uint8_t registers[KV_HLL_REGISTERS] = {0};
-    bool is_cached = false;
     int status = kv_machine_work(machine, KV_HLL_REGISTERS / KV_HLL_ELEMENT_STEPS, answer);
 
-    kv__count_result__init(result);
-    for (size_t i = 0; i < command->n_keys && status == 0; i++) {
-        struct stored stored;
-
-        status = read_hll(machine, command->keys[i], command->at_revision, &stored, answer);
-        /* A read cannot store an estimate, so only a string from redis has one. */
-        is_cached = status == 0 && command->n_keys == 1 && stored.string.record &&
-                    kv_hll_cached(stored.text, &result->count);
-        if (status == 0 && !is_cached) {
-            status = unite(machine, registers, &stored, answer);
-        }
+    kv__count_result__init(&answer->result.count);
+    if (status == 0) {
+        status = (command->n_keys == 1 ? count_one : count_union)(machine, command, answer);
     }
     if (status == 0) {
-        result->count = is_cached ? result->count : kv_hll_estimate(registers);
         KV_ANSWER(answer, HLL_COUNT, hll_count, count);
     }
     return status;

@@ -311,6 +311,33 @@ static void both_forms_keep_each_register(void **state)
     }
 }
 
+/* More keys than memos, and two keys of each revision. A union is never remembered. */
+static void a_remembered_estimate_is_of_its_key_and_version(void **state)
+{
+    struct access_rig *rig = *state;
+
+    rig->rig.checks = false;
+    for (int i = 0; i < 1200; i++) {
+        ASK(OK,
+            "txn { then { hll_add { key: 'h%d' elements: '%d' } } then { hll_count { keys: 'h300' "
+            "} } "
+            "then { hll_add { key: 'h300' elements: 'a%d' elements: 'b%d' } } }",
+            i % 300,
+            i,
+            i,
+            i);
+        for (int k = 0; k < 4; k++) {
+            const int key = k < 2 ? i % 300 : 300;
+            uint64_t count;
+
+            ASK(OK, "hll_count { keys: 'h%d' keys: 'none' }", key);
+            count = rig->reply->hll_count->count;
+            ASK(OK, "hll_count { keys: 'h%d' }", key);
+            assert_int_equal(rig->reply->hll_count->count, count);
+        }
+    }
+}
+
 /* ---------------------------------------------------------------- places */
 
 /* Returns an angle near `around`, or now and then an edge of the map. */
@@ -397,6 +424,7 @@ int main(void)
         TEST(one_entry_cannot_fill_the_memory_with_versions),
         TEST(runs_must_cover_exactly_all_registers),
         TEST(both_forms_keep_each_register),
+        TEST(a_remembered_estimate_is_of_its_key_and_version),
         TEST(the_cells_of_a_search_hold_each_point_of_its_area_once),
         TEST(any_score_is_a_position),
     };
