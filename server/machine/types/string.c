@@ -242,8 +242,9 @@ static struct kv_slice without_last_zeros(const uint8_t *bytes, size_t size)
 }
 
 /* Writes bytes that lie within one page. */
-static void write_page(struct kv_collection *pages, size_t offset, struct kv_slice bytes)
+static void write_page(struct kv_string_writer *writer, size_t offset, struct kv_slice bytes)
 {
+    struct kv_collection *pages = &writer->pages;
     const size_t at = offset % KV_PAGE_BYTES;
     uint8_t number[KV_PAGE_NAME_BYTES], page[KV_PAGE_BYTES];
     const struct kv_slice name = {number, sizeof number};
@@ -251,7 +252,8 @@ static void write_page(struct kv_collection *pages, size_t offset, struct kv_sli
     struct kv_slice before, after;
 
     kv_page_name(number, offset);
-    former = kv_element_find(pages, name);
+    former = offset - at < writer->blank_from ? kv_element_find(pages, name) : NULL;
+    writer->blank_from = kv_max_size(writer->blank_from, offset + bytes.size);
     before = former ? kv_record_value(former) : kv_slice_str("");
     memset(page, 0, at);
     memcpy(page, before.data, before.size);
@@ -277,7 +279,7 @@ void kv_string_write(struct kv_string_writer *writer, size_t offset, struct kv_s
     while (bytes.size > 0) {
         const size_t size = kv_min_size(bytes.size, KV_PAGE_BYTES - offset % KV_PAGE_BYTES);
 
-        write_page(&writer->pages, offset, kv_slice_of(bytes.data, size));
+        write_page(writer, offset, kv_slice_of(bytes.data, size));
         bytes = kv_slice_after(bytes, size);
         offset += size;
     }
@@ -291,6 +293,7 @@ void kv_string_begin(const struct kv_string_edit *edit, struct kv_string_writer 
     kv_collection_create(edit->store, edit->key, KV_MACHINE_TYPE_STRING, pages);
     pages->life = kv_record_life(before->record);
     ret_writer->size = edit->size;
+    ret_writer->blank_from = kv_string_is_paged(before) ? SIZE_MAX : 0;
     ret_writer->flat = NULL;
     if (!edit->is_paged) {
         ret_writer->flat =

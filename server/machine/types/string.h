@@ -102,6 +102,7 @@ struct kv_string_edit {
 
 struct kv_string_writer {
     size_t size;
+    size_t blank_from;      /* no page that begins here or later is stored */
     struct kv_record *flat; /* NULL: it is paged */
     struct kv_collection pages;
 };

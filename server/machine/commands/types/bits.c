@@ -1,8 +1,10 @@
 /* Bitmaps: strings as arrays of bits. Bit 0 is the highest bit of the first byte. */
+#include "common/math/bits.h"
 #include "common/fiber.h"
 #include "common/math/min_max.h"
 #include "common/reached.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/types/vectors/vectors.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -322,6 +324,13 @@ static int work_on_bytes(struct kv_machine *machine,
         machine, kv_string_is_paged(string) ? 0 : size / KV_BITMAP_ELEMENT_BYTES, answer);
 }
 
+/* Counts stored bytes as much work as in a flat string. `passed` keeps the fractions. */
+static int count_pages(struct kv_store *store, uint64_t n, struct kv_answer *answer)
+{
+    store->passed += n * KV_VERSIONS_PER_ELEMENT * KV_PAGE_BYTES / KV_BITMAP_ELEMENT_BYTES;
+    return n > 0 ? kv_store_steps(store, 0, &answer->refusal) : 0;
+}
+
 /* As kv_string_next(), and counts the pages. Returns 1, 0 at the end, or KV_TOO_LARGE. */
 static int next_piece(struct kv_string_cursor *cursor, struct kv_answer *answer)
 {
@@ -329,10 +338,7 @@ static int next_piece(struct kv_string_cursor *cursor, struct kv_answer *answer)
     const uint64_t n = cursor->n_visited;
 
     cursor->n_visited = 0;
-    /* Stored bytes are as much work as in a flat string. `passed` keeps the fractions. */
-    cursor->store->passed += n * KV_VERSIONS_PER_ELEMENT * KV_PAGE_BYTES / KV_BITMAP_ELEMENT_BYTES;
-    return n > 0 && kv_store_steps(cursor->store, 0, &answer->refusal) != 0 ? KV_TOO_LARGE
-                                                                            : is_there;
+    return count_pages(cursor->store, n, answer) != 0 ? KV_TOO_LARGE : is_there;
 }
 
 /* Returns the part of the span that is in the cursor's piece, as bits of that piece. */
@@ -344,26 +350,15 @@ static struct span span_in_piece(const struct kv_string_cursor *cursor, struct s
                          kv_min_u64(span.to - first, 8 * cursor->piece.size)};
 }
 
-/* Returns eight bytes in the processor's order, on which no result depends. */
-static uint64_t word_at(const uint8_t *bytes)
-{
-    uint64_t word;
-
-    memcpy(&word, bytes, sizeof word);
-    return word;
-}
-
 static uint64_t count_ones(const uint8_t *bitmap, struct span span)
 {
-    uint64_t n = 0;
+    uint64_t n = kv_vectors()->count_ones(bitmap + span.from / 8, span.to / 8 - span.from / 8);
 
-    while (span.from < span.to) {
-        if (span.from % 8 == 0 && span.to - span.from >= 64) {
-            n += (uint64_t)__builtin_popcountll(word_at(bitmap + span.from / 8));
-            span.from += 64;
-        } else {
-            n += bit_at(bitmap, span.from++);
-        }
+    if (span.to % 8 != 0) {
+        n += kv_bits_count(bitmap[span.to / 8] >> (8 - span.to % 8));
+    }
+    if (span.from % 8 != 0) {
+        n -= kv_bits_count(bitmap[span.from / 8] >> (8 - span.from % 8));
     }
     return n;
 }
@@ -402,13 +397,11 @@ int kv_run_bit_count(struct kv_machine *machine,
 /* Returns span.to if no bit is this one. */
 static uint64_t find_bit(const uint8_t *bitmap, struct span span, bool bit)
 {
-    const uint64_t others = bit ? 0 : UINT64_MAX;
-
     while (span.from < span.to && bit_at(bitmap, span.from) != bit) {
-        const bool skips = span.from % 8 == 0 && span.to - span.from >= 64 &&
-                           word_at(bitmap + span.from / 8) == others;
+        const size_t whole = span.from % 8 == 0 ? (span.to - span.from) / 8 : 0;
+        const size_t skipped = kv_vectors()->skip(bitmap + span.from / 8, whole, bit ? 0 : 0xff);
 
-        span.from += skips ? 64 : 1;
+        span.from += skipped > 0 ? 8 * skipped : 1;
     }
     return span.from;
 }
@@ -465,45 +458,48 @@ int kv_run_bit_find(struct kv_machine *machine,
 
 /* ---------------------------------------------------------------- combinations */
 
-/* A page as words. Loops of a fixed length over these become vector instructions. */
-enum { PAGE_WORDS = KV_PAGE_BYTES / 8 };
+/* A write ends all cursors, so the sources of a command look up so many pages ahead, together. */
+enum { PAGES_AHEAD = 128 };
 
 /* Combines a page with the result. NOT is XOR with a result of ones. */
-static void
-combine(Kv__BitOperator operation, uint64_t *restrict result, const uint8_t *restrict page)
+static void combine(Kv__BitOperator operation, uint8_t *result, const uint8_t *page)
 {
-    const bool is_and =
-        operation == KV__BIT_OPERATOR__BIT_AND || operation == KV__BIT_OPERATOR__BIT_ANDOR;
-    /* The operation's truth table: whether it keeps a bit of both, or of only one. */
-    const uint64_t both = is_and || operation == KV__BIT_OPERATOR__BIT_OR ? UINT64_MAX : 0;
-    const uint64_t only_a = is_and || operation == KV__BIT_OPERATOR__BIT_DIFF ? 0 : UINT64_MAX;
-    const uint64_t only_b = is_and || operation == KV__BIT_OPERATOR__BIT_DIFF1 ? 0 : UINT64_MAX;
+    static const struct kv_truth truths[] = {
+        [KV__BIT_OPERATOR__BIT_AND] = {0xff, 0, 0},
+        [KV__BIT_OPERATOR__BIT_OR] = {0xff, 0xff, 0xff},
+        [KV__BIT_OPERATOR__BIT_XOR] = {0, 0xff, 0xff},
+        [KV__BIT_OPERATOR__BIT_NOT] = {0, 0xff, 0xff},
+        [KV__BIT_OPERATOR__BIT_DIFF] = {0, 0, 0xff},
+        [KV__BIT_OPERATOR__BIT_DIFF1] = {0, 0xff, 0},
+        [KV__BIT_OPERATOR__BIT_ANDOR] = {0xff, 0, 0},
+    };
 
-    for (size_t i = 0; i < PAGE_WORDS; i++) {
-        const uint64_t a = result[i], b = word_at(page + 8 * i);
-
-        result[i] = (a & b & both) | (a & ~b & only_a) | (~a & b & only_b);
-    }
+    kv_vectors()->combine(result, page, KV_PAGE_BYTES, truths[operation]);
 }
 
 /* Leaves in the result the bits that were seen exactly once. */
 static void
-add_single(uint64_t *restrict result, uint64_t *restrict seen, const uint8_t *restrict page)
+add_single(uint8_t *restrict result, uint8_t *restrict seen, const uint8_t *restrict page)
 {
-    for (size_t i = 0; i < PAGE_WORDS; i++) {
-        const uint64_t bits = word_at(page + 8 * i);
-
-        result[i] = (result[i] & ~bits) | (bits & ~seen[i]);
-        seen[i] |= bits;
+    for (size_t i = 0; i < KV_PAGE_BYTES; i++) {
+        result[i] = (uint8_t)((result[i] & ~page[i]) | (page[i] & ~seen[i]));
+        seen[i] |= page[i];
     }
 }
+
+/* A page of a source that is no hole. */
+struct page {
+    size_t offset;         /* SIZE_MAX: the source has ended */
+    struct kv_slice bytes; /* no data: they were a copy, and must be read again */
+    uint64_t n_visited;    /* on the way to it; they count when the source gets there */
+};
 
 /* A string that is combined. */
 struct source {
     struct kv_string string;
     bool is_first;
-    size_t offset;       /* of its next page that is no hole */
-    const uint8_t *page; /* its bytes; NULL: it is short or a copy, and must be read again */
+    struct page *pages; /* that were looked up */
+    struct page *next, *end;
 };
 
 /* The sources that have pieces left, in any order. */
@@ -512,10 +508,32 @@ struct combining {
     const Kv__BitCombine *command;
     struct source *sources;
     size_t n;
-    size_t offset; /* the least of theirs; SIZE_MAX: there is none */
+    size_t n_ahead; /* pages that each has room for */
+    size_t offset;  /* the least of theirs; SIZE_MAX: there is none */
 };
 
-/* Moves all sources to their first piece from this offset on. KV_TOO_LARGE. */
+static void look_ahead(const struct combining *all, struct source *source, size_t offset)
+{
+    struct kv_store *store = &all->machine->store;
+    const size_t n = kv_string_is_paged(&source->string) ? all->n_ahead : 1;
+    struct kv_string_cursor cursor;
+
+    kv_string_seek(store, &source->string, offset, SIZE_MAX, &cursor);
+    source->next = source->end = source->pages;
+    for (bool is_there = true; is_there && source->end < source->pages + n; cursor.n_visited = 0) {
+        struct page *page = source->end++;
+
+        is_there = kv_string_next(&cursor);
+        *page = (struct page){.offset = is_there ? cursor.offset : SIZE_MAX,
+                              .n_visited = cursor.n_visited};
+        if (is_there && kv_copies_mark(&store->copies) == cursor.mark) {
+            page->bytes = cursor.piece;
+        }
+    }
+    kv_copies_rewind(&store->copies, cursor.mark);
+}
+
+/* Moves all sources to their first page from this offset on. KV_TOO_LARGE. */
 static int advance(struct combining *all, size_t offset, struct kv_answer *answer)
 {
     struct kv_store *store = &all->machine->store;
@@ -523,57 +541,63 @@ static int advance(struct combining *all, size_t offset, struct kv_answer *answe
     all->offset = SIZE_MAX;
     for (size_t i = all->n; i-- > 0;) {
         struct source *source = &all->sources[i];
-        struct kv_string_cursor cursor;
 
-        if (offset == 0 || source->offset < offset) {
-            int status;
-
-            kv_string_seek(store, &source->string, offset, SIZE_MAX, &cursor);
-            status = next_piece(&cursor, answer);
-            if (status < 0) {
-                return status;
+        if (offset == 0 || source->next->offset < offset) {
+            if (offset == 0 || ++source->next == source->end) {
+                look_ahead(all, source, offset);
             }
-            if (status == 0) {
-                *source = all->sources[--all->n];
-                continue;
+            if (count_pages(store, source->next->n_visited, answer) != 0) {
+                return KV_TOO_LARGE;
             }
-            source->offset = cursor.offset;
-            source->page =
-                cursor.piece.size >= KV_PAGE_BYTES && kv_copies_mark(&store->copies) == cursor.mark
-                    ? cursor.piece.data
-                    : NULL;
-            kv_copies_rewind(&store->copies, cursor.mark);
         } else {
             store->passed++; /* a look, as at a version */
         }
-        all->offset = kv_min_size(all->offset, source->offset);
+        all->offset = kv_min_size(all->offset, source->next->offset);
+        if (source->next->offset == SIZE_MAX) {
+            *source = all->sources[--all->n];
+        }
     }
     return 0;
 }
 
+/* Returns all KV_PAGE_BYTES of the source's next page, in `room` unless they are stored so. */
+static const uint8_t *whole_page(struct kv_store *store, const struct source *source, uint8_t *room)
+{
+    const struct kv_slice bytes = source->next->bytes;
+
+    if (bytes.size >= KV_PAGE_BYTES) {
+        return bytes.data;
+    }
+    if (bytes.data) {
+        memcpy(room, bytes.data, bytes.size);
+        memset(room + bytes.size, 0, KV_PAGE_BYTES - bytes.size);
+    } else {
+        kv_string_copy(store, &source->string, source->next->offset, KV_PAGE_BYTES, room);
+    }
+    return room;
+}
+
 /* Computes the result's page at this offset. */
-static void combine_page(const struct combining *all, size_t offset, uint64_t *result)
+static void combine_page(const struct combining *all, size_t offset, uint8_t *result)
 {
     const Kv__BitOperator operation = all->command->operation;
     const bool is_and = operation == KV__BIT_OPERATOR__BIT_AND;
     /* DIFF, DIFF1 and ANDOR combine the first source with the OR of the others. */
     const bool has_first =
         operation >= KV__BIT_OPERATOR__BIT_DIFF && operation != KV__BIT_OPERATOR__BIT_ONE;
-    uint64_t aside[PAGE_WORDS] = {0}; /* that source, or the bits that ONE has seen */
+    uint8_t aside[KV_PAGE_BYTES] = {0}; /* that source, or the bits that ONE has seen */
     uint8_t bytes[KV_PAGE_BYTES];
     size_t n = 0;
 
     memset(result, is_and || operation == KV__BIT_OPERATOR__BIT_NOT ? 0xff : 0, KV_PAGE_BYTES);
     for (const struct source *source = all->sources; source < all->sources + all->n; source++) {
-        const uint8_t *page = source->page ? source->page : bytes;
+        const uint8_t *page;
 
-        if (source->offset != offset) {
+        if (source->next->offset != offset) {
             continue;
         }
         kv_fiber_step();
-        if (!source->page) {
-            kv_string_copy(&all->machine->store, &source->string, offset, sizeof bytes, bytes);
-        }
+        page = whole_page(&all->machine->store, source, bytes);
         if (operation == KV__BIT_OPERATOR__BIT_ONE) {
             add_single(result, aside, page);
         } else if (has_first) {
@@ -584,7 +608,7 @@ static void combine_page(const struct combining *all, size_t offset, uint64_t *r
         n++;
     }
     if (has_first) {
-        combine(operation, result, (const uint8_t *)aside);
+        combine(operation, result, aside);
     } else if (is_and && n < all->command->n_keys) {
         memset(result, 0, KV_PAGE_BYTES);
     }
@@ -606,7 +630,7 @@ static int store_combination(struct combining *all,
     kv_string_begin(edit, &writer);
     while (offset < edit->size && status == 0) {
         const size_t size = kv_min_size(edit->size - offset, KV_PAGE_BYTES);
-        uint64_t page[PAGE_WORDS];
+        uint8_t page[KV_PAGE_BYTES];
 
         combine_page(all, offset, page);
         kv_string_write(&writer, offset, kv_slice_of(page, size));
@@ -629,17 +653,23 @@ int kv_run_bit_combine(struct kv_machine *machine,
     const Kv__BitCombine *command = request->bit_combine;
     struct kv_string_edit edit = {.store = &machine->store,
                                   .key = kv_slice_of_proto(command->store)};
-    struct combining all = {.machine = machine, .command = command, .n = command->n_keys};
+    struct combining all = {.machine = machine,
+                            .command = command,
+                            .n = command->n_keys,
+                            .n_ahead = kv_max_size(1, PAGES_AHEAD / command->n_keys)};
+    struct page few[PAGES_AHEAD], *pages;
     int status = kv_machine_work(machine, command->n_keys, answer);
 
     if (status != 0) {
         return status;
     }
     all.sources = kv_reply_alloc(machine, command->n_keys * sizeof *all.sources);
+    pages = all.n <= PAGES_AHEAD ? few : kv_reply_alloc(machine, all.n * sizeof *pages);
     for (size_t i = 0; i < command->n_keys && status == 0; i++) {
         struct kv_string *string = &all.sources[i].string;
 
         all.sources[i].is_first = i == 0;
+        all.sources[i].pages = pages + i * all.n_ahead;
         status = kv_read_string(machine, command->keys[i], 0, string, answer);
         status = status ? status : work_on_bytes(machine, string, string->size, answer);
         edit.size = kv_max_size(edit.size, string->size);
