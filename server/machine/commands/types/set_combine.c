@@ -1,6 +1,7 @@
 /* Union, intersection and difference of sets. At any time one of them is open. */
 #include "common/fiber.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/store/tree/tree_keys.h"
 #include "server/machine/types/map.h"
 
 #include <stdlib.h>
@@ -10,6 +11,8 @@
 enum { MEMBER_OVERHEAD_BYTES = 8 };
 /* Of a member's record: header, number of the set. */
 enum { RECORD_OVERHEAD_BYTES = 48 };
+/* A search in a set takes as long as a walk over so many members. */
+enum { MEMBERS_PER_SEARCH = 6 };
 
 /* Members, borrowed from records that stay until the end of the entry. */
 struct members {
@@ -71,12 +74,50 @@ static int append(struct members *members, ProtobufCBinaryData key, struct kv_an
     return status;
 }
 
+/* Looks up ascending names in a large set of now, by one walk. */
+struct walk {
+    struct kv_element_cursor cursor;
+    struct kv_slice member; /* the last one that was read */
+    uint64_t n_left;
+    struct kv_pack_key memory;
+};
+
+static void step(struct walk *walk)
+{
+    kv_fiber_step();
+    walk->member =
+        kv_slice_after(kv_tree_next_key(&walk->cursor.tree, &walk->memory), KV_COLLECTION_ID_BYTES);
+    walk->n_left--;
+}
+
+static bool walk_to(struct walk *walk, struct kv_slice name)
+{
+    int order;
+
+    kv_fiber_step();
+    while ((order = kv_slice_compare(walk->member, name)) < 0 && walk->n_left > 0) {
+        step(walk);
+    }
+    return order == 0;
+}
+
+static bool search(struct kv_collection *set, struct kv_slice name)
+{
+    const size_t mark = kv_copies_mark(&set->store->copies);
+    struct kv_slice value;
+    const bool is_there = kv_map_find(set, name, &value);
+
+    kv_copies_rewind(&set->store->copies, mark);
+    return is_there;
+}
+
 /* Keeps those that are in the set, or those that are not. */
 static int
 filter(struct members *members, ProtobufCBinaryData key, bool is_in, struct kv_answer *answer)
 {
     struct kv_collection set;
-    struct kv_slice value;
+    struct walk walk = {0};
+    bool walks;
     size_t kept = 0;
     int status = open_set(members, key, answer, &set);
 
@@ -86,13 +127,20 @@ filter(struct members *members, ProtobufCBinaryData key, bool is_in, struct kv_a
     if (status != 0) {
         return status;
     }
+    /* A search in the past counts work, and one for a long name memory: a walk would not. */
+    walks = set.is_large && set.revision == 0 && set.large.count < MEMBERS_PER_SEARCH * members->n;
+    if (walks) {
+        kv_element_seek(&set, kv_slice_of(NULL, 0), &walk.cursor);
+        walk.n_left = set.large.count;
+        step(&walk);
+    }
     for (size_t i = 0; i < members->n; i++) {
-        const size_t mark = kv_copies_mark(&members->machine->store.copies);
+        const struct kv_slice name = kv_slice_of_proto(members->items[i]);
 
-        if (kv_map_find(&set, kv_slice_of_proto(members->items[i]), &value) == is_in) {
+        if ((walks && name.size <= KV_KEY_BYTES_MAX ? walk_to(&walk, name) : search(&set, name)) ==
+            is_in) {
             members->items[kept++] = members->items[i];
         }
-        kv_copies_rewind(&members->machine->store.copies, mark);
     }
     members->n = kept;
     return 0;
