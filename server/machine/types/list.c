@@ -215,6 +215,25 @@ int kv_machine_list_insert(struct kv_collection *list,
     return 0;
 }
 
+int kv_machine_list_push(struct kv_collection *list,
+                         bool first,
+                         struct kv_slice element,
+                         uint64_t *end,
+                         struct kv_refusal *refusal)
+{
+    if (*end == 0 && list->is_large && list->large.count > 0) {
+        *end = position_of(kv_element_nth(list, first ? 0 : list->large.count - 1));
+    }
+    if (*end == 0 || (first ? *end : UINT64_MAX - *end) <= KV_LIST_SPACING) {
+        *end = 0;
+        return kv_machine_list_insert(
+            list, first ? 0 : kv_collection_count(list), element, refusal);
+    }
+    *end = first ? *end - KV_LIST_SPACING : *end + KV_LIST_SPACING;
+    put_at(list, *end, element);
+    return 0;
+}
+
 void kv_machine_list_replace(struct kv_collection *list, uint64_t n, struct kv_slice element)
 {
     if (!list->is_large) {

@@ -22,6 +22,12 @@ int kv_machine_list_insert(struct kv_collection *list,
                            uint64_t n,
                            struct kv_slice element,
                            struct kv_refusal *refusal) KV_MUST_CHECK;
+/* The same at one end, for many in a row. *end is 0 at first, and keeps that end's position. */
+int kv_machine_list_push(struct kv_collection *list,
+                         bool first,
+                         struct kv_slice element,
+                         uint64_t *end,
+                         struct kv_refusal *refusal) KV_MUST_CHECK;
 /* In place of the n-th, which is there. */
 void kv_machine_list_replace(struct kv_collection *list, uint64_t n, struct kv_slice element);
 /* Takes the first or the last: there is one. The element stays until the reply is given. */

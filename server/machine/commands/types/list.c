@@ -2,6 +2,7 @@
 #include "server/machine/types/list.h"
 #include "common/math/min_max.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/commands/types/removals.h"
 
 #include <inttypes.h>
 
@@ -205,8 +206,14 @@ int kv_run_list_push(struct kv_machine *machine,
         status = kv_machine_work(machine, command->n_elements, answer);
     }
     if (status == 0 && !(command->if_present && !list.record)) {
+        uint64_t end = 0;
+
         for (size_t i = 0; i < command->n_elements && status == 0; i++) {
-            status = push(&list, command->end, kv_slice_of_proto(command->elements[i]), answer);
+            status = kv_machine_list_push(&list,
+                                          command->end == KV__LIST_END__LIST_LEFT,
+                                          kv_slice_of_proto(command->elements[i]),
+                                          &end,
+                                          &answer->refusal);
         }
     }
     if (status != 0) {
@@ -403,13 +410,25 @@ static bool may_copy(struct kv_collection *list, uint64_t from, uint64_t to)
 
 static void remove_outside(struct kv_collection *list, uint64_t from, uint64_t to)
 {
+    const uint64_t base = list->is_large ? kv_element_base(list) : 0;
+
     while (kv_collection_count(list) > to) {
-        (void)kv_machine_list_pop(list, false);
+        (void)kv_machine_list_pop_from(list, base, false);
     }
     for (uint64_t i = 0; i < from; i++) {
-        (void)kv_machine_list_pop(list, true);
+        (void)kv_machine_list_pop_from(list, base, true);
     }
     kv_collection_commit(list);
+}
+
+uint64_t kv_estimate_list_trim(const struct kv_store *store, const Kv__ListTrim *command)
+{
+    const struct kv_record *record = kv_store_peek(store, kv_slice_of_proto(command->key));
+    const uint64_t count = record ? kv_record_elements(record) : 0;
+    uint64_t from, to;
+
+    kv_clamp_range(count, command->first, command->last, &from, &to);
+    return count - (to - from);
 }
 
 /* Costs the smaller part: of what stays, unless it is large, and what goes. */

@@ -1,6 +1,8 @@
 /* Sorted sets: spans of members by rank, score or name, and their ends. */
+#include "common/assert.h"
 #include "common/fiber.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/commands/types/removals.h"
 #include "server/machine/store/zset_index.h"
 #include "server/machine/types/zset.h"
 
@@ -10,6 +12,7 @@
 enum { MEMBER_OVERHEAD_BYTES = 24 };
 /* Of what a removed member leaves: header, number of the set. */
 enum { TOMBSTONE_OVERHEAD_BYTES = 48 };
+enum { UNSEARCHED_MEMBERS_MAX = 64 };
 
 /* ---------------------------------------------------------------- checks */
 
@@ -138,6 +141,23 @@ static void resolve_members(const Kv__KeyRange *range, struct part *part)
         bounds.has_end ? kv_machine_zset_view_rank(&part->view, 0, bounds.end) : part->view.n;
 }
 
+static void resolve(const Kv__ZSetSpan *span, bool descending, struct part *part)
+{
+    part->descending = descending;
+    part->from = 0;
+    part->to = part->view.n;
+    if (span && span->span_case == KV__ZSET_SPAN__SPAN_MEMBERS) {
+        resolve_members(span->members, part);
+    } else if (span && span->span_case == KV__ZSET_SPAN__SPAN_RANKS) {
+        resolve_ranks(span->ranks, part);
+    } else if (span && span->span_case == KV__ZSET_SPAN__SPAN_SCORES) {
+        resolve_scores(span->scores, part);
+    }
+    if (part->to < part->from) {
+        part->to = part->from;
+    }
+}
+
 /* Opens the set at the revision and finds the part; without a span all of it. */
 static int open_part(struct kv_machine *machine,
                      const Kv__ZSetRange *range,
@@ -157,23 +177,10 @@ static int open_part(struct kv_machine *machine,
         status = kv_machine_zset_view_open(
             &ret_part->zset, by_member, &answer->refusal, &ret_part->view);
     }
-    if (status != 0) {
-        return status;
+    if (status == 0) {
+        resolve(span, range->descending, ret_part);
     }
-    ret_part->descending = range->descending;
-    ret_part->from = 0;
-    ret_part->to = ret_part->view.n;
-    if (by_member) {
-        resolve_members(span->members, ret_part);
-    } else if (span && span->span_case == KV__ZSET_SPAN__SPAN_RANKS) {
-        resolve_ranks(span->ranks, ret_part);
-    } else if (span) {
-        resolve_scores(span->scores, ret_part);
-    }
-    if (ret_part->to < ret_part->from) {
-        ret_part->to = ret_part->from;
-    }
-    return 0;
+    return status;
 }
 
 /* To its first member. */
@@ -418,6 +425,27 @@ int kv_run_zset_pop(struct kv_machine *machine,
         KV_ANSWER(answer, ZSET_POP, zset_pop, zset_members);
     }
     return status;
+}
+
+uint64_t kv_estimate_zset_remove_range(const struct kv_store *store,
+                                       const Kv__ZSetRemoveRange *command)
+{
+    const struct kv_record *record = kv_store_peek(store, kv_slice_of_proto(command->key));
+    const uint64_t count = record ? kv_record_elements(record) : 0;
+    const Kv__ZSetSpan *span = command->span;
+    struct kv_refusal refusal;
+    struct part part;
+
+    /* A search costs more than a small set's wrong estimate, and one for a name may take memory. */
+    if (count <= UNSEARCHED_MEMBERS_MAX || !record->is_large ||
+        record->type != KV_MACHINE_TYPE_ZSET || !span ||
+        span->span_case == KV__ZSET_SPAN__SPAN_MEMBERS) {
+        return count;
+    }
+    kv_collection_view((struct kv_store *)(uintptr_t)store, record, &part.zset);
+    KV_ASSERT(kv_machine_zset_view_open(&part.zset, false, &refusal, &part.view) == 0);
+    resolve(span, false, &part);
+    return part.to - part.from;
 }
 
 int kv_run_zset_remove_range(struct kv_machine *machine,

@@ -2,8 +2,11 @@
  * other clients wait for one that is taken for small. */
 #include "common/limits.h"
 #include "server/machine/commands/requests.h"
+#include "server/machine/commands/types/removals.h"
+#include "server/machine/state/internal.h"
 #include "tests/support/c/machine/machine_calls.h"
 #include "tests/support/c/machine/machine_rig.h"
+#include "tests/support/c/machine/request_text.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -99,9 +102,42 @@ static void large_writes_are_known_before(void **state)
     machine_rig_close(&rig);
 }
 
+/* Takes the request. */
+static void expect_removed(Kv__Request *request)
+{
+    const struct kv_store *store = &rig.machine->store;
+    const uint64_t before = kv_tree_count(&store->elements);
+    const uint64_t estimate =
+        request->command_case == KV__REQUEST__COMMAND_LIST_TRIM
+            ? kv_estimate_list_trim(store, request->list_trim)
+            : kv_estimate_zset_remove_range(store, request->zset_remove_range);
+
+    machine_rig_expect(&rig, request, KV__CODE__OK);
+    assert_int_equal(estimate, before - kv_tree_count(&store->elements));
+    kv__request__free_unpacked(request, NULL);
+}
+
+static void a_trim_is_as_large_as_what_it_removes(void **state)
+{
+    (void)state;
+    machine_rig_open(&rig, 1);
+    kv_arena_init(&arena, 16 * KV_MIB);
+    expect_known("zset_add", call_zset_add(&arena, "z", 0, MANY));
+    expect_known("list_push", call_list_push(&arena, "l", false, MANY));
+    expect_removed(request_of("list_trim { key: 'l' first: 7 last: -3 }"));
+    expect_removed(request_of("list_trim { key: 'none' }"));
+    expect_removed(
+        request_of("zset_remove_range { key: 'z' span { scores { max { score: 2 } } } }"));
+    expect_removed(request_of("zset_remove_range { key: 'z' span { ranks { last: -9 } } }"));
+    expect_removed(request_of("zset_remove_range { key: 'none' span { ranks { } } }"));
+    kv_arena_deinit(&arena);
+    machine_rig_close(&rig);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(large_writes_are_known_before)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(large_writes_are_known_before),
+                                       cmocka_unit_test(a_trim_is_as_large_as_what_it_removes)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
