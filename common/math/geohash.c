@@ -73,7 +73,9 @@ uint64_t kv_geo_bits(double score)
 
 static double middle_of(uint32_t step, double most)
 {
-    return fmin((edge_of(step, most, FINEST) + edge_of(step + 1.0, most, FINEST)) / 2, most);
+    const double middle = (edge_of(step, most, FINEST) + edge_of(step + 1.0, most, FINEST)) / 2;
+
+    return middle < most ? middle : most;
 }
 
 struct kv_geo_point kv_geo_point_of(double score)
@@ -104,7 +106,8 @@ static double meridian_m(double latitude_a, double latitude_b)
     return EARTH_RADIUS_M * fabs(latitude_b * RADIANS - latitude_a * RADIANS);
 }
 
-double kv_geo_distance_m(struct kv_geo_point a, struct kv_geo_point b)
+/* Takes the cosine of a's latitude. */
+static double distance_m(struct kv_geo_point a, double cosine, struct kv_geo_point b)
 {
     const double across = kv_sin((b.longitude * RADIANS - a.longitude * RADIANS) / 2);
     double along, haversine;
@@ -113,10 +116,15 @@ double kv_geo_distance_m(struct kv_geo_point a, struct kv_geo_point b)
         return meridian_m(a.latitude, b.latitude);
     }
     along = kv_sin((b.latitude * RADIANS - a.latitude * RADIANS) / 2);
-    haversine = along * along +
-                kv_cos(a.latitude * RADIANS) * kv_cos(b.latitude * RADIANS) * across * across;
+    haversine = along * along + cosine * kv_cos(b.latitude * RADIANS) * across * across;
     /* Rounding can take opposite points beyond 1. */
     return 2 * EARTH_RADIUS_M * kv_asin(sqrt(fmin(haversine, 1)));
+}
+
+double kv_geo_distance_m(struct kv_geo_point a, struct kv_geo_point b)
+{
+    return a.longitude == b.longitude ? meridian_m(a.latitude, b.latitude)
+                                      : distance_m(a, kv_cos(a.latitude * RADIANS), b);
 }
 
 bool kv_geo_is_near(const struct kv_geo_area *area, struct kv_geo_point point)
@@ -137,7 +145,7 @@ bool kv_geo_contains(const struct kv_geo_area *area,
                          kv_geo_distance_m(point, beside) > area->half_width_m)) {
         return false;
     }
-    *ret_distance_m = kv_geo_distance_m(area->center, point);
+    *ret_distance_m = distance_m(area->center, area->cosine, point);
     return area->is_box || *ret_distance_m <= area->half_width_m;
 }
 
@@ -288,6 +296,7 @@ size_t kv_geo_cover(struct kv_geo_area *area, struct kv_geo_range ret_ranges[KV_
     size_t n = 0;
 
     set_reach(area);
+    area->cosine = kv_cos(area->center.latitude * RADIANS);
     grid = choose_grid(area);
     last = (1u << grid.level) - 1;
     for (size_t i = 0; i < sizeof around / sizeof around[0]; i++) {

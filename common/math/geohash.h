@@ -38,6 +38,7 @@ struct kv_geo_area {
     double half_width_m, half_height_m; /* both are the radius of a circle */
     /* Set by kv_geo_cover(): no point of the area differs from the center by more. */
     double reach_longitude, reach_latitude;
+    double cosine; /* also set there: of the center's latitude */
 };
 
 /* The scores [from, to). */
@@ -52,7 +53,7 @@ enum { KV_GEO_RANGES_MAX = 16 };
 size_t kv_geo_cover(struct kv_geo_area *area, struct kv_geo_range ret_ranges[KV_GEO_RANGES_MAX]);
 /* A cheap test after kv_geo_cover(). False: the point is outside. */
 bool kv_geo_is_near(const struct kv_geo_area *area, struct kv_geo_point point);
-/* False: the point is outside, and has no distance from the center. */
+/* The exact test after kv_geo_cover(). False: the point is outside, and has no distance. */
 bool kv_geo_contains(const struct kv_geo_area *area,
                      struct kv_geo_point point,
                      double *ret_distance_m);

@@ -259,13 +259,33 @@ static struct pair sine(struct pair angle, unsigned quadrant)
     return quadrant % 4 < 2 ? result : negated(result);
 }
 
+/* Sums x + terms[0] x^3 + ... + terms[3] x^9 in doubles, for a small x. False: the sum is so near
+ * the middle of two doubles that pairs might round it otherwise. The errors of both ways are below
+ * 2^-66 of x. */
+static bool sum_small_odd(double x, const double terms[4], double *ret_sum)
+{
+    const double s = x * x, margin = x * 0x1p-62;
+    const double rest = x * s * (terms[0] + s * (terms[1] + s * (terms[2] + s * terms[3])));
+
+    if (fabs(x) > 0x1p-7 || x + (rest - margin) != x + (rest + margin)) {
+        return false;
+    }
+    *ret_sum = x + rest;
+    return true;
+}
+
 double kv_sin(double x)
 {
+    static const double terms[] = {-1.0 / 6, 1.0 / 120, -1.0 / 5040, 1.0 / 362880};
+    double sum;
     unsigned quadrant;
     struct pair angle;
 
     if (!isfinite(x) || fabs(x) < TINY) {
         return isfinite(x) ? x : NAN;
+    }
+    if (sum_small_odd(x, terms, &sum)) {
+        return sum;
     }
     angle = reduce_angle(fabs(x), &quadrant);
     return sine(angle, x < 0 ? quadrant + 2 : quadrant).high;
@@ -353,10 +373,15 @@ static struct pair other_side(double x)
 
 double kv_asin(double x)
 {
-    if (!(fabs(x) <= 1)) {
-        return NAN;
+    static const double terms[] = {1.0 / 6, 3.0 / 40, 5.0 / 112, 35.0 / 1152};
+    double sum;
+
+    if (!(fabs(x) <= 1) || fabs(x) < TINY) {
+        return fabs(x) < TINY ? x : NAN;
     }
-    return fabs(x) < TINY ? x : copysign(angle_of(pair_of(fabs(x)), other_side(x), false), x);
+    return sum_small_odd(x, terms, &sum)
+               ? sum
+               : copysign(angle_of(pair_of(fabs(x)), other_side(x), false), x);
 }
 
 double kv_acos(double x)

@@ -147,12 +147,28 @@ static void results_never_change(void **state)
     assert_int_equal(hash, UINT64_C(0x6919393b08ad6742));
 }
 
+/* The hash is that of the sums in pairs, which small angles mostly skip. */
+static void small_angles_never_change(void **state)
+{
+    uint64_t hash = 0;
+
+    (void)state;
+    for (unsigned n = N_EDGES; n < 1000000; n++) {
+        int exponent;
+        const double x = ldexp(frexp(sample(n), &exponent), n % 4 ? -7 : -(int)(n % 29));
+
+        hash = mixed(mixed(hash, kv_sin(x)), kv_asin(x));
+    }
+    assert_int_equal(hash, UINT64_C(0x86b1b4fadfd2b092));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(results_are_rounded_to_the_nearest),
         cmocka_unit_test(powers_of_two_and_ten_are_exact),
         cmocka_unit_test(results_never_change),
+        cmocka_unit_test(small_angles_never_change),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
