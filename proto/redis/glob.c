@@ -135,7 +135,13 @@ static bool advance(struct kv_redis_matcher *matcher, uint64_t *places, uint8_t 
     return any != 0;
 }
 
-bool kv_redis_matcher_accepts(struct kv_redis_matcher *matcher, struct kv_slice text)
+static bool has_place(const uint64_t *places, size_t place)
+{
+    return places[place / 64] >> place % 64 & 1;
+}
+
+/* Follows the places through the whole text. */
+static bool follow(struct kv_redis_matcher *matcher, struct kv_slice text)
 {
     const size_t last_word = matcher->n_places / 64;
     const uint64_t end = UINT64_C(1) << matcher->n_places % 64;
@@ -155,6 +161,24 @@ bool kv_redis_matcher_accepts(struct kv_redis_matcher *matcher, struct kv_slice 
         }
     }
     return (places[last_word] & end) != 0;
+}
+
+bool kv_redis_matcher_accepts(struct kv_redis_matcher *matcher, struct kv_slice text)
+{
+    enum { END_BYTES = 4 }; /* so few that they count no steps */
+    size_t place = matcher->n_places;
+
+    /* The places after the last star meet the end of the text, where most texts fail at once. */
+    for (size_t i = text.size;
+         i > 0 && place > 0 && text.size - i < END_BYTES && !has_place(matcher->stays, place);) {
+        const uint8_t c = text.data[--i];
+
+        if (matcher->is_known[c] && !has_place(matcher->passes[c], place - 1)) {
+            return false;
+        }
+        place--;
+    }
+    return follow(matcher, text);
 }
 
 size_t kv_redis_glob_prefix(struct kv_slice pattern)

@@ -427,5 +427,7 @@ void kv_redis_render_lpos(const struct kv_redis_call *call,
     } else if (n == 0) {
         kv_redis_write_nil(out);
     }
-    (void)find_places(call, reply->list_range, out);
+    if (n > 0) {
+        (void)find_places(call, reply->list_range, out);
+    }
 }

@@ -109,14 +109,14 @@ static bool is_wanted(const struct kv_redis_call *call,
                       const Kv__KeyValue *kv)
 {
     const struct kv_redis_filter *filter = call->memo;
-    const char *type = kv_redis_type_name(kv->type);
+    const char *type = filter->has_type ? kv_redis_type_name(kv->type) : NULL;
 
     kv_fiber_step();
     return kv_redis_matcher_accepts(matcher, kv_redis_name_of(call, kv->key)) &&
            (!filter->has_slot || kv_slot_hash(kv_redis_name_of(call, kv->key)) == filter->slot) &&
-           (!filter->has_type || (kv_redis_is_before(call, KV_REDIS_8_VERSION)
-                                      ? kv_slice_equal(filter->type, kv_slice_str(type))
-                                      : kv_redis_word_is(filter->type, type)));
+           (!type || (kv_redis_is_before(call, KV_REDIS_8_VERSION)
+                          ? kv_slice_equal(filter->type, kv_slice_str(type))
+                          : kv_redis_word_is(filter->type, type)));
 }
 
 /* Keys behind `cursor`, or all. */
