@@ -1,6 +1,7 @@
 /* What a write will cost, told before it is proposed: so that the leader can see to it that others
  * do not wait for long. A wrong guess costs time, and nothing else. */
 #include "server/machine/commands/command.h"
+#include "server/machine/commands/types/removals.h"
 #include "server/machine/store/deadlines.h"
 #include "server/machine/store/shards/moves.h"
 #include "server/machine/types/hll.h"
@@ -279,9 +280,9 @@ kv_machine_estimate(const struct kv_machine *machine, const Kv__Request *request
     case KV__REQUEST__COMMAND_LIST_REMOVE:
         return elements_of(machine, request->list_remove->key);
     case KV__REQUEST__COMMAND_LIST_TRIM:
-        return elements_of(machine, request->list_trim->key);
+        return kv_estimate_list_trim(&machine->store, request->list_trim);
     case KV__REQUEST__COMMAND_ZSET_REMOVE_RANGE:
-        return elements_of(machine, request->zset_remove_range->key);
+        return kv_estimate_zset_remove_range(&machine->store, request->zset_remove_range);
     case KV__REQUEST__COMMAND_SET_COMBINE:
         return elements_of_all(machine, request->set_combine->keys, request->set_combine->n_keys);
     case KV__REQUEST__COMMAND_ZSET_COMBINE:
