@@ -44,7 +44,8 @@ enum {
 
 #define FREQUENT_COMMANDS(X) \
     X(put) X(get) X(counter_add) X(zset_add) X(hash_set) X(list_push) X(list_pop) X(set_add)
-#define FREQUENT_RESULTS(X) X(put_result) X(get_result) X(count_result) X(counter_result)
+#define FREQUENT_RESULTS(X) \
+    X(put_result) X(get_result) X(count_result) X(counter_result) X(elements_result) X(range_result)
 #define FREQUENT_PARTS(X) X(session_stamp) X(key_value) X(hash_field) X(zset_member)
 #define FREQUENT_MESSAGES(X) FREQUENT_COMMANDS(X) FREQUENT_RESULTS(X) FREQUENT_PARTS(X)
 

@@ -357,7 +357,7 @@ static bool may_read_alone(struct kv_redis_call *call)
 }
 
 /* Finds the command, and checks that the client may send it now. False: it is answered. */
-static bool may_run(struct kv_redis_call *call)
+static KV_INLINE bool may_run(struct kv_redis_call *call)
 {
     const bool is_found = kv_redis_find_row(call);
 

@@ -1,6 +1,7 @@
 /* Large commands are translated and packed on a fiber, a slice in each turn of their connection. */
 #include "proto/redis/command.h"
 
+#include "common/inline.h"
 #include "common/memory/blocks.h"
 #include "proto/commands.h"
 
@@ -128,7 +129,7 @@ static void end(struct kv_redis_client *client)
     client->slices = NULL;
 }
 
-void kv_redis_translate_slice(struct kv_redis_call *call)
+KV_INLINE void kv_redis_translate_slice(struct kv_redis_call *call)
 {
     struct kv_redis_client *client = call->client;
     struct kv_redis_out *out = call->out;

@@ -1,6 +1,7 @@
 /* Answers in both versions of RESP. Each write is a step at which a fiber may pause. */
 #include "common/fiber.h"
 #include "common/format.h"
+#include "common/inline.h"
 #include "proto/redis/redis.h"
 
 #include <stdarg.h>
@@ -58,7 +59,7 @@ static void write_head(struct kv_redis_out *out, char type, int64_t number)
     }
 }
 
-static void write_line(struct kv_redis_out *out, char type, const char *text)
+static KV_INLINE void write_line(struct kv_redis_out *out, char type, const char *text)
 {
     const size_t length = strlen(text);
     uint8_t *p = reserve(out, length + 3);

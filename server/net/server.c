@@ -271,6 +271,13 @@ static KV_APART void answer_too_much(struct kv_net_request *request, int64_t rev
     add_reply(request, &reply, kv_proto_size(&reply.base));
 }
 
+/* Tells whether the reply is one string, whose copy for a later turn would take as long. */
+static bool is_one_copy(const Kv__Reply *reply, size_t size)
+{
+    return size <= KV_COPY_BYTES_MAX && reply->result_case != KV__REPLY__RESULT__NOT_SET &&
+           reply->get->base.descriptor == &kv__get_result__descriptor;
+}
+
 void kv_server_on_reply(void *arg, struct kv_op *op, const Kv__Reply *reply)
 {
     struct kv_net_request *request = (struct kv_net_request *)op;
@@ -284,7 +291,8 @@ void kv_server_on_reply(void *arg, struct kv_op *op, const Kv__Reply *reply)
     /* The read worker has the other reads that take long. */
     if (reply->code == KV__CODE__OK &&
         (op->cls == KV_COMMAND_WRITE || reply->result_case == KV__REPLY__RESULT_TXN) &&
-        kv_render_takes_long(op, size) && kv_render_later(arg, request, reply)) {
+        kv_render_takes_long(op, size) && !is_one_copy(reply, size) &&
+        kv_render_later(arg, request, reply)) {
         return;
     }
     add_reply(request, reply, size);

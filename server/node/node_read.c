@@ -164,7 +164,7 @@ static bool awaits_expiry(struct kv_node *node, struct kv_op *op)
     return true;
 }
 
-void kv_node_serve_read(struct kv_node *node, struct kv_op *op)
+KV_INLINE void kv_node_serve_read(struct kv_node *node, struct kv_op *op)
 {
     void *target[2] = {node, op};
     bool is_read;
@@ -288,7 +288,7 @@ static void prefetch(const struct kv_node *node, const struct kv_op *op, size_t 
 }
 
 /* Returns the next op of the list in which this one was. */
-static struct kv_op *serve(struct kv_node *node, struct kv_op *op)
+static KV_INLINE struct kv_op *serve(struct kv_node *node, struct kv_op *op)
 {
     struct kv_op *next = op->next;
 

@@ -105,10 +105,10 @@ static bool check(struct resp_conn *resp, struct kv_redis_call *call)
 }
 
 /* Asks the core, now or when the commands before are answered. KV_NO_MEMORY, KV_BUSY. */
-static int ask(struct resp_conn *resp,
-               struct kv_net_batch *batch,
-               struct kv_redis_call *call,
-               struct kv_slice *rest)
+static KV_INLINE int ask(struct resp_conn *resp,
+                         struct kv_net_batch *batch,
+                         struct kv_redis_call *call,
+                         struct kv_slice *rest)
 {
     struct kv_pipeline_command *command = kv_resp_command(batch, call);
     const bool blocks = kv_command_waits(call->request);
@@ -142,10 +142,10 @@ static void tell_status(struct kv_net_thread *thread, struct kv_redis_client *cl
 }
 
 /* Translates a command, and does what it changes of client tracking. NULL: no memory. */
-static struct kv_redis_call *translate(struct resp_conn *resp,
-                                       struct kv_net_batch **batch,
-                                       const struct kv_redis_words *words,
-                                       struct kv_redis_out *out)
+static KV_INLINE struct kv_redis_call *translate(struct resp_conn *resp,
+                                                 struct kv_net_batch **batch,
+                                                 const struct kv_redis_words *words,
+                                                 struct kv_redis_out *out)
 {
     const size_t before = out->to->size;
     struct kv_redis_call *call = resp->paused.call;
@@ -306,11 +306,11 @@ static int go_on(struct resp_conn *resp)
 }
 
 /* Runs a command of *size bytes at the front of `in`. Adds the size of those that go with it. */
-static int take_words(struct resp_conn *resp,
-                      struct kv_net_batch *batch,
-                      const struct kv_redis_words *words,
-                      struct kv_slice in,
-                      int64_t *size)
+static KV_INLINE int take_words(struct resp_conn *resp,
+                                struct kv_net_batch *batch,
+                                const struct kv_redis_words *words,
+                                struct kv_slice in,
+                                int64_t *size)
 {
     struct kv_slice rest = kv_slice_after(in, (size_t)*size);
     int status = 0;

@@ -306,7 +306,7 @@ check_flood(const struct kv_machine *machine, const Kv__Request *request, struct
                : 0;
 }
 
-/* What a write that failed had changed is taken back. */
+/* What a write that failed had changed is taken back. No write changes both store and settings. */
 static int run_write(struct kv_machine *machine,
                      const struct kv_command *command,
                      const Kv__Request *request,
@@ -314,7 +314,6 @@ static int run_write(struct kv_machine *machine,
 {
     const uint64_t live_bytes = kv_machine_live_bytes(machine);
     const bool is_flooded = kv_allowance_is_flooded(machine);
-    const struct kv_machine_settings settings = machine->settings;
     struct kv_scripts *scripts = kv_scripts_hold(machine->scripts);
     struct kv_store_point point;
     int status;
@@ -340,7 +339,6 @@ static int run_write(struct kv_machine *machine,
     }
     if (status != 0 && machine->store.changed) {
         kv_store_restore(&machine->store, &point);
-        machine->settings = settings;
         kv_topics_undo(&machine->topics);
         /* It may borrow from what is gone. */
         answer->reply.result_case = KV__REPLY__RESULT__NOT_SET;

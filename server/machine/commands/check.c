@@ -240,11 +240,11 @@ KV_INLINE int kv_check_names(const ProtobufCBinaryData *names,
                                     : kv_check_keys(names, n, what, settings, ret_error);
 }
 
-int kv_check_names_in_order(const ProtobufCBinaryData *names,
-                            size_t n,
-                            const char *what,
-                            const struct kv_machine_settings *settings,
-                            struct kv_error *ret_error)
+KV_INLINE int kv_check_names_in_order(const ProtobufCBinaryData *names,
+                                      size_t n,
+                                      const char *what,
+                                      const struct kv_machine_settings *settings,
+                                      struct kv_error *ret_error)
 {
     int status = kv_check_names(names, n, what, settings, ret_error);
 

@@ -317,7 +317,7 @@ int kv_run_count(struct kv_machine *machine, const Kv__Request *request, struct 
     } else if (!bounds.has_end || kv_slice_compare(bounds.start, bounds.end) < 0) {
         count = (bounds.has_end ? kv_tree_rank(&machine->store.tree, bounds.end)
                                 : kv_tree_count(&machine->store.tree)) -
-                (bounds.start.size > 0 ? kv_tree_rank(&machine->store.tree, bounds.start) : 0);
+                kv_tree_rank(&machine->store.tree, bounds.start);
     }
     if (status != 0) {
         return status;

@@ -172,7 +172,7 @@ bool kv_allowance_was_short(const struct kv_machine *machine)
     return machine->store.held.was_exceeded && machine->store.held.is_shared;
 }
 
-bool kv_allowance_is_flooded(const struct kv_machine *machine)
+KV_INLINE bool kv_allowance_is_flooded(const struct kv_machine *machine)
 {
     return kv_machine_version(machine) >= 10 &&
            flood_above(machine, part_of(&machine->settings, KV_ALLOWANCE_WRITTEN)) > 0;

@@ -341,10 +341,11 @@ void kv_machine_evict_for_bytes(struct kv_machine *machine, uint64_t more, uint6
 {
     const uint64_t limit = kv_settings_data_limit(&machine->settings);
     const uint64_t held = kv_machine_held_bytes(machine) + more;
-    const struct demand demand = {.scope = kv_machine_cache_scope(machine),
-                                  .amount = held - limit < most ? held - limit : most};
 
-    if (has_cache(machine) && limit != 0 && held > limit && evict(machine, demand)) {
+    if (held > limit && limit != 0 && has_cache(machine) &&
+        evict(machine,
+              (struct demand){.scope = kv_machine_cache_scope(machine),
+                              .amount = kv_min_u64(held - limit, most)})) {
         KV_REACHED("evicted-in-command");
     }
 }

@@ -158,7 +158,9 @@ uint64_t kv_machine_state_hash(const struct kv_machine *machine)
 KV_INLINE void kv_machine_count_revision(struct kv_machine *machine)
 {
     if (machine->store.changed) {
-        kv_cache_forget_changed(&machine->store);
+        if (kv_tree_count(&machine->store.cache.uses) > 0) {
+            kv_cache_forget_changed(&machine->store);
+        }
         machine->store.revision++;
         machine->store.changed = false;
         machine->entry_changed = true;

@@ -361,7 +361,7 @@ static uint64_t *find_seen(struct kv_cache_reads *reads, uint64_t hash)
     return &reads->seen[at];
 }
 
-void kv_cache_note_read(struct kv_store *store, const struct kv_record *record)
+KV_INLINE void kv_cache_note_read(struct kv_store *store, const struct kv_record *record)
 {
     struct kv_cache *cache = &store->cache;
     const struct kv_slice key = kv_record_key(record);

@@ -508,13 +508,19 @@ bool kv_history_may_point_to(const struct kv_machine_history *history,
                                                            : kv_history_first_revision(history));
 }
 
-struct kv_record **kv_history_move(struct kv_machine_history *history, uint64_t sequence)
+KV_INLINE struct kv_record **kv_history_move(struct kv_machine_history *history, uint64_t sequence)
 {
     size_t at;
     struct kv_history_chunk *chunk = chunk_of(history, sequence, &at);
 
     if (at == 0 || sequence == kv_history_first_sequence(history)) {
         kv_chunk_move(chunk, history->keys->slabs);
+    }
+    /* The first chunk also points to freed records. No link comes before its own event, so a walk
+     * misses none of a chunk that is packed meanwhile. */
+    if (chunk->places && chunk != history->first) {
+        return at + chunk->capacity >= chunk->n ? &chunk->records[at + chunk->capacity - chunk->n]
+                                                : NULL;
     }
     return kv_chunk_link(chunk, at);
 }

@@ -112,6 +112,7 @@ int64_t kv_history_packed_revision(const struct kv_machine_history *history);
 bool kv_history_may_point_to(const struct kv_machine_history *history,
                              const struct kv_record *record);
 /* Returns where history points to the event's record, or to the series that it begins; else NULL.
+ * A packed chunk may give these links at its last events instead.
  * At the first event of a chunk, it moves the chunk as kv_slabs_move() does. */
 struct kv_record **kv_history_move(struct kv_machine_history *history, uint64_t sequence);
 /* Returns where history points to the record. NULL: it is not among the last few of its revision.

@@ -103,6 +103,11 @@ static void prefetch_events(struct kv_store *store, struct kv_record *const *rec
             __builtin_prefetch(record->older->bytes);
             kv_slabs_prefetch_free(record->older);
         }
+        /* Pops of one list leave neighbours, which need no further walk. */
+        if (record->type == KV_MACHINE_TYPE_LIST && record->is_element && n_elements > 0 &&
+            kv_get_u64(record->bytes) == kv_get_u64(elements[n_elements - 1].data)) {
+            continue;
+        }
         if (record->tombstone && record->is_element) {
             elements[n_elements++] = kv_record_key(record);
         } else if (record->tombstone) {
@@ -117,11 +122,15 @@ static void prefetch_events(struct kv_store *store, struct kv_record *const *rec
 static KV_FLAT size_t reclaim_events(struct kv_store *store, size_t most)
 {
     struct kv_record *records[KV_TREE_PREFETCH_KEYS];
+    const struct kv_machine_history *history = &store->history;
+    const size_t wanted = most < KV_TREE_PREFETCH_KEYS ? most : KV_TREE_PREFETCH_KEYS;
+    const bool are_all_dead =
+        wanted <= history->n_events && kv_history_has_dead(history) &&
+        kv_history_revision_at(history, kv_history_first_sequence(history) + wanted - 1) <=
+            history->base_revision;
     size_t n = 0, n_taken = 0;
 
-    for (;
-         n_taken < most && n_taken < KV_TREE_PREFETCH_KEYS && kv_history_has_dead(&store->history);
-         n_taken++) {
+    for (; n_taken < wanted && (are_all_dead || kv_history_has_dead(history)); n_taken++) {
         records[n] = kv_history_take_dead(&store->history);
         n += records[n] != NULL;
     }

@@ -269,10 +269,10 @@ KV_FLAT const struct kv_record *kv_element_commit(struct kv_collection *collecti
     return was_live ? older : NULL;
 }
 
-static struct kv_record *new_element(struct kv_collection *collection,
-                                     struct kv_slice name,
-                                     size_t value_size,
-                                     int64_t expires_at_ms)
+static KV_INLINE struct kv_record *new_element(struct kv_collection *collection,
+                                               struct kv_slice name,
+                                               size_t value_size,
+                                               int64_t expires_at_ms)
 {
     const struct kv_life life = {.expires_at_ms = expires_at_ms};
     struct kv_record *record = kv_record_new_living(

@@ -1,6 +1,7 @@
 #include "server/machine/types/list.h"
 
 #include "common/assert.h"
+#include "server/machine/store/pack/pack.h"
 
 #include <string.h>
 
@@ -14,6 +15,15 @@ static uint64_t position_of(const struct kv_record *element)
     return kv_get_u64_be(kv_element_name(element).data);
 }
 
+/* Returns the position of the element that has this rank among the elements of all collections. */
+static uint64_t move_to_rank(struct kv_collection *list, uint64_t rank)
+{
+    struct kv_pack_key memory;
+
+    return kv_get_u64_be(kv_tree_move_to_nth(&list->store->elements, rank, &memory).data +
+                         KV_COLLECTION_ID_BYTES);
+}
+
 static void put_at(struct kv_collection *list, uint64_t position, struct kv_slice element)
 {
     uint8_t name[POSITION_BYTES];
@@ -22,12 +32,13 @@ static void put_at(struct kv_collection *list, uint64_t position, struct kv_slic
     (void)kv_element_put(list, kv_slice_of(name, sizeof name), element);
 }
 
-static void remove_at(struct kv_collection *list, uint64_t position)
+/* Returns the element, which history keeps. */
+static struct kv_slice remove_at(struct kv_collection *list, uint64_t position)
 {
     uint8_t name[POSITION_BYTES];
 
     kv_put_u64_be(name, position);
-    (void)kv_element_remove_live(list, kv_slice_of(name, sizeof name));
+    return kv_record_value(kv_element_remove_live(list, kv_slice_of(name, sizeof name)));
 }
 
 static uint64_t rank_of(struct kv_collection *list, uint64_t position)
@@ -222,7 +233,7 @@ int kv_machine_list_push(struct kv_collection *list,
                          struct kv_refusal *refusal)
 {
     if (*end == 0 && list->is_large && list->large.count > 0) {
-        *end = position_of(kv_element_nth(list, first ? 0 : list->large.count - 1));
+        *end = move_to_rank(list, kv_element_base(list) + (first ? 0 : list->large.count - 1));
     }
     if (*end == 0 || (first ? *end : UINT64_MAX - *end) <= KV_LIST_SPACING) {
         *end = 0;
@@ -277,14 +288,11 @@ struct kv_slice kv_machine_list_pop(struct kv_collection *list, bool first)
 struct kv_slice kv_machine_list_pop_from(struct kv_collection *list, uint64_t base, bool first)
 {
     const uint64_t n = first ? 0 : kv_collection_count(list) - 1;
-    const struct kv_record *record;
     struct kv_slice element;
 
     KV_ASSERT(kv_collection_count(list) > 0);
     if (list->is_large) {
-        record = kv_tree_nth(&list->store->elements, base + n);
-        element = kv_record_value(record);
-        remove_at(list, position_of(record));
+        element = remove_at(list, move_to_rank(list, base + n));
     } else {
         element = copy_of(list->store, kv_machine_list_nth(list, n));
         cut_packed(list, (unsigned)n);

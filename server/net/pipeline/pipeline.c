@@ -166,7 +166,8 @@ void kv_pipeline_repeat(struct kv_conn *conn,
 
 /* ---------------------------------------------------------------- to the core */
 
-const struct kv_decoded_request *kv_pipeline_check(struct kv_conn *conn, Kv__Request *asked)
+KV_INLINE const struct kv_decoded_request *kv_pipeline_check(struct kv_conn *conn,
+                                                             Kv__Request *asked)
 {
     struct kv_pipeline *pipeline = kv_pipeline_of(conn);
     Kv__SessionStamp later;
@@ -633,7 +634,7 @@ static bool is_within_run(const struct kv_conn *conn)
            !kv_pipeline_of(conn)->closes;
 }
 
-void kv_pipeline_done(struct kv_conn *conn, struct kv_net_request *request)
+KV_INLINE void kv_pipeline_done(struct kv_conn *conn, struct kv_net_request *request)
 {
     struct kv_pipeline *pipeline = kv_pipeline_of(conn);
     const struct kv_pipeline_command *command = (const struct kv_pipeline_command *)request;

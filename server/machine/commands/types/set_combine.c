@@ -1,7 +1,7 @@
 /* Union, intersection and difference of sets. At any time one of them is open. */
 #include "common/fiber.h"
 #include "server/machine/commands/command.h"
-#include "server/machine/store/tree/tree_keys.h"
+#include "server/machine/store/pack/pack.h"
 #include "server/machine/types/map.h"
 
 #include <stdlib.h>

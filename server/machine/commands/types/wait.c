@@ -3,6 +3,7 @@
  * their sequence: a client that lost its connection gets it by a retry, which joins what waits. */
 #include "common/assert.h"
 #include "common/fiber.h"
+#include "common/inline.h"
 #include "common/reached.h"
 #include "server/machine/commands/shards/move.h"
 #include "server/machine/commands/shards/slots.h"
@@ -212,9 +213,9 @@ static const struct kv_record *find_free(const struct kv_machine *machine,
     return NULL;
 }
 
-int kv_pop_check_keys(const Kv__Request *request,
-                      const struct kv_machine_settings *settings,
-                      struct kv_error *ret_error)
+KV_INLINE int kv_pop_check_keys(const Kv__Request *request,
+                                const struct kv_machine_settings *settings,
+                                struct kv_error *ret_error)
 {
     const struct kv_command_wait wait = kv_command_wait(request);
     int status = 0;

@@ -192,6 +192,7 @@ static void move_to_end(struct kv_tree *tree)
     if (!leads_to_end(path)) {
         struct kv_tree_node *node = tree->root;
 
+        path->has_rank = false;
         for (path->depth = 0; !kv_tree_is_leaf(node); node = node->nodes[node->n - 1]) {
             KV_ASSERT(path->depth + 1 < KV_TREE_DEPTH_MAX);
             path->steps[path->depth].node = node;

@@ -20,6 +20,7 @@
     12u /* 64^12 keys are never reached; splits keep every level at least half full */
 
 struct kv_history_chunk;
+struct kv_pack_key;
 struct kv_tree_node;
 struct kv_tree_retired;
 
@@ -38,6 +39,8 @@ struct kv_tree_path {
         unsigned at;
     } steps[KV_TREE_DEPTH_MAX];
     unsigned depth; /* 0: none */
+    bool has_rank;
+    uint64_t rank; /* the live records before the leaf; its own changes keep that number */
 };
 
 struct kv_tree {
@@ -98,6 +101,9 @@ void kv_tree_nth_many(const struct kv_tree *tree,
                       const uint64_t *ranks,
                       size_t n,
                       const struct kv_record **ret_records);
+/* Returns the key of the n-th live record, which may lie in `memory`. A change of that key or
+ * beside it then needs no walk. */
+struct kv_slice kv_tree_move_to_nth(struct kv_tree *tree, uint64_t n, struct kv_pack_key *memory);
 
 /* Walks records, tombstones too, in key order. Valid until the tree changes (a pin's view: until it
  * goes). */
@@ -126,6 +132,9 @@ void kv_tree_previous(struct kv_tree_cursor *cursor);
 /* From where it stands, itself included, on to the next live record, or back to the one before.
  * Subtrees without one are passed at once. */
 void kv_tree_skip_dead(struct kv_tree_cursor *cursor, bool forward);
+/* Returns the key of the next live record, which exists, and moves the cursor after it. Unpacks
+ * only the key, into `memory`. */
+struct kv_slice kv_tree_next_key(struct kv_tree_cursor *cursor, struct kv_pack_key *memory);
 /* Fetches the key's leaf into the processor's cache. */
 void kv_tree_prefetch(const struct kv_tree *tree, struct kv_slice key);
 /* Fetches the leaves and records of several keys, so that their waits for memory overlap. The tree

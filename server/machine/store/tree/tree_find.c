@@ -86,6 +86,7 @@ static inline bool walk(const struct kv_tree *tree,
     bool is_there;
 
     KV_ASSERT(height < KV_TREE_DEPTH_MAX);
+    ret_path->has_rank = false;
     ret_path->depth = (unsigned)height + 1;
     for (; height > 0; height--, step++) {
         const unsigned at = !hint                               ? kv_tree_child_position(node, key)
@@ -133,7 +134,8 @@ bool kv_tree_locate_in_run(const struct kv_tree *tree,
     }
     *ret_at = search_leaf(
         path->steps[path->depth - 1].node, key, path->steps[path->depth - 1].at, ret_is_there);
-    return *ret_is_there || is_between_records(path, *ret_at) || kv_tree_leads_to(path, key);
+    return *ret_is_there || is_between_records(path, *ret_at) ||
+           kv_tree_leads_to(path, key, *ret_at);
 }
 
 KV_FLAT struct kv_record *kv_tree_find(const struct kv_tree *tree, struct kv_slice key)

@@ -2,6 +2,7 @@
 #ifndef KV_MACHINE_TREE_INTERNAL_H
 #define KV_MACHINE_TREE_INTERNAL_H
 
+#include "common/inline.h"
 #include "common/math/bits.h"
 #include "server/machine/store/pack/pack.h"
 #include "server/machine/store/tree/tree.h"
@@ -70,7 +71,7 @@ static inline unsigned kv_tree_width(const struct kv_tree_node *node)
 }
 
 /* Tells whether two runs of bytes are equal. For short keys a call of memcmp() costs more. */
-static inline bool kv_tree_same_bytes(const uint8_t *a, const uint8_t *b, size_t size)
+static KV_INLINE bool kv_tree_same_bytes(const uint8_t *a, const uint8_t *b, size_t size)
 {
     if (size >= 8) {
         return kv_get_u64(a + size - 8) == kv_get_u64(b + size - 8) &&
@@ -131,8 +132,8 @@ unsigned
 kv_tree_loose_candidates(const struct kv_tree_node *leaf, struct kv_slice key, unsigned *ret_first);
 /* The child that the key belongs to. */
 unsigned kv_tree_child_position(const struct kv_tree_node *node, struct kv_slice key);
-/* Does the key belong into the leaf at the end of the path? The path is not empty. */
-bool kv_tree_leads_to(const struct kv_tree_path *path, struct kv_slice key);
+/* Does the key belong into the leaf at the end of the path, where it would have this position? */
+bool kv_tree_leads_to(const struct kv_tree_path *path, struct kv_slice key, unsigned position);
 /* M5: what a node keeps of its keys' common bytes are those. */
 bool kv_tree_has_common(const struct kv_tree_node *node);
 uint64_t kv_tree_live_count(const struct kv_tree_node *node);

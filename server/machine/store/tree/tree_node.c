@@ -275,10 +275,12 @@ unsigned kv_tree_child_position(const struct kv_tree_node *node, struct kv_slice
     return low - 1;
 }
 
-/* The separators beside the path tell. */
-KV_APART bool kv_tree_leads_to(const struct kv_tree_path *path, struct kv_slice key)
+/* A record of the leaf bounds the key on its side. Else a separator beside the path does. */
+KV_APART bool
+kv_tree_leads_to(const struct kv_tree_path *path, struct kv_slice key, unsigned position)
 {
-    bool has_lower = false, has_upper = false;
+    bool has_lower = position > 0,
+         has_upper = position < kv_tree_width(path->steps[path->depth - 1].node);
 
     for (unsigned level = path->depth - 1; level > 0 && !(has_lower && has_upper); level--) {
         const struct kv_tree_node *node = path->steps[level - 1].node;

@@ -1,4 +1,4 @@
-/* Looking: count, rank, cursors, pins' checks. Nothing here changes a tree. */
+/* Looking: count, rank, cursors, pins' checks. Nothing here changes a node. */
 #include "common/assert.h"
 #include "common/inline.h"
 #include "server/machine/store/tree/tree_internal.h"
@@ -38,10 +38,12 @@ uint64_t kv_tree_rank_of(const struct kv_tree *tree, struct kv_slice key)
     return rank(tree, key, true);
 }
 
-/* Returns the leaf of the n-th live record, and makes *n its number there. Reads no leaf. */
-static const struct kv_tree_node *nth_leaf(const struct kv_tree *tree, uint64_t *n)
+/* Returns the leaf of the n-th live record, and makes *n its number there. Reads no leaf.
+ * ret_steps gets the inner nodes, and may be NULL. */
+static struct kv_tree_node *
+nth_leaf(const struct kv_tree *tree, uint64_t *n, struct kv_tree_step *ret_steps)
 {
-    const struct kv_tree_node *node = tree->root;
+    struct kv_tree_node *node = tree->root;
     uint64_t left = *n, total = tree->live;
 
     KV_ASSERT(left < total);
@@ -61,6 +63,9 @@ static const struct kv_tree_node *nth_leaf(const struct kv_tree *tree, uint64_t 
             left -= total;
         }
         KV_ASSERT((size_t)(live - node->live) < node->n);
+        if (ret_steps) {
+            *ret_steps++ = (struct kv_tree_step){node, (unsigned)(live - node->live)};
+        }
         total = *live;
         node = node->nodes[live - node->live];
     }
@@ -76,10 +81,30 @@ static unsigned nth_position(const struct kv_tree_node *leaf, uint64_t n)
 
 struct kv_record *kv_tree_nth(const struct kv_tree *tree, uint64_t n)
 {
-    const struct kv_tree_node *leaf = nth_leaf(tree, &n);
+    const struct kv_tree_node *leaf = nth_leaf(tree, &n, NULL);
 
     kv_leaf_fetch_pack(leaf);
     return kv_leaf_get(leaf, nth_position(leaf, n), tree->copies);
+}
+
+KV_FLAT struct kv_slice
+kv_tree_move_to_nth(struct kv_tree *tree, uint64_t n, struct kv_pack_key *memory)
+{
+    struct kv_tree_path *path = &tree->path;
+    struct kv_tree_step *last = &path->steps[tree->root->height];
+
+    if (path->depth == 0 || !path->has_rank || n - path->rank >= kv_tree_live_count(last->node)) {
+        uint64_t in_leaf = n;
+
+        last->node = nth_leaf(tree, &in_leaf, path->steps);
+        kv_leaf_fetch_pack(last->node);
+        path->depth = tree->root->height + 1u;
+        path->has_rank = true;
+        path->rank = n - in_leaf;
+    }
+    tree->is_run = true;
+    last->at = nth_position(last->node, n - path->rank);
+    return kv_leaf_key(last->node, last->at, memory);
 }
 
 void kv_tree_nth_many(const struct kv_tree *tree,
@@ -94,7 +119,7 @@ void kv_tree_nth_many(const struct kv_tree *tree,
     KV_ASSERT(n <= KV_TREE_PREFETCH_KEYS);
     for (size_t i = 0; i < n; i++) {
         numbers[i] = ranks[i];
-        leaves[i] = nth_leaf(tree, &numbers[i]);
+        leaves[i] = nth_leaf(tree, &numbers[i], NULL);
         kv_tree_fetch(leaves[i], NODE_HEAD_BYTES);
     }
     for (size_t i = 0; i < n; i++) {
@@ -189,6 +214,18 @@ void kv_tree_skip_dead(struct kv_tree_cursor *cursor, bool forward)
         }
         step_to_live(cursor, forward);
     }
+}
+
+struct kv_slice kv_tree_next_key(struct kv_tree_cursor *cursor, struct kv_pack_key *memory)
+{
+    struct kv_slice key;
+
+    kv_tree_skip_dead(cursor, true);
+    KV_ASSERT(cursor->depth > 0);
+    key = kv_leaf_key(
+        cursor->path[cursor->depth - 1].node, cursor->path[cursor->depth - 1].at, memory);
+    kv_tree_next(cursor);
+    return key;
 }
 
 void kv_tree_next(struct kv_tree_cursor *cursor)
