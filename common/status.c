@@ -69,13 +69,13 @@ enum kv_retry kv_status_retry(int status)
 int kv_error_set(struct kv_error *ret_error, int status, const char *format, ...)
 {
     if (ret_error) {
-        const size_t plain = strcspn(format, "%");
+        const size_t size = strlen(format);
         va_list arguments;
 
         ret_error->status = status;
         /* Each read of a missing key comes here, and a copy costs far less than printf. */
-        if (format[plain] == '\0' && plain < sizeof ret_error->message) {
-            memcpy(ret_error->message, format, plain + 1);
+        if (size < sizeof ret_error->message && !memchr(format, '%', size)) {
+            memcpy(ret_error->message, format, size + 1);
             return status;
         }
         va_start(arguments, format);

@@ -25,7 +25,8 @@ static const struct kv_redis_command *find_known(const struct kv_redis_call *cal
 
 /* ---------------------------------------------------------------- for translate */
 
-void kv_redis_refuse(struct kv_redis_call *call, int status, const char *message, const char *limit)
+KV_APART void
+kv_redis_refuse(struct kv_redis_call *call, int status, const char *message, const char *limit)
 {
     Kv__Reply reply = KV__REPLY__INIT;
     Kv__Hint hint = KV__HINT__INIT;
@@ -65,9 +66,9 @@ char *kv_redis_string(struct kv_redis_call *call, uint32_t word)
 }
 
 /* NULL: no memory, which is answered. */
-static Kv__Request *make_request(struct kv_redis_call *call,
-                                 Kv__Request__CommandCase command,
-                                 const ProtobufCMessageDescriptor *message)
+static KV_INLINE Kv__Request *make_request(struct kv_redis_call *call,
+                                           Kv__Request__CommandCase command,
+                                           const ProtobufCMessageDescriptor *message)
 {
     Kv__Request *request = kv_redis_alloc(call, sizeof *request);
     void *asked = request ? kv_redis_alloc(call, message->sizeof_message) : NULL;
@@ -83,9 +84,9 @@ static Kv__Request *make_request(struct kv_redis_call *call,
     return request;
 }
 
-void *kv_redis_ask(struct kv_redis_call *call,
-                   Kv__Request__CommandCase command,
-                   const ProtobufCMessageDescriptor *message)
+KV_FLAT void *kv_redis_ask(struct kv_redis_call *call,
+                           Kv__Request__CommandCase command,
+                           const ProtobufCMessageDescriptor *message)
 {
     call->request = make_request(call, command, message);
     return call->request ? call->request->put : NULL;
@@ -574,9 +575,8 @@ static bool tells_of_data(const struct kv_redis_call *call, const Kv__Reply *rep
            (code == KV__CODE__OUT_OF_BOUNDS && call->command->otherwise == KV_REDIS_NO_SUCH_INDEX);
 }
 
-void kv_redis_render(const struct kv_redis_call *call,
-                     const Kv__Reply *reply,
-                     struct kv_redis_out *out)
+KV_INLINE void
+kv_redis_render(const struct kv_redis_call *call, const Kv__Reply *reply, struct kv_redis_out *out)
 {
     const bool is_otherwise = tells_of_data(call, reply);
 

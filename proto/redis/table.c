@@ -89,7 +89,11 @@ const struct kv_redis_command *kv_redis_command_find(struct kv_slice name)
 bool kv_redis_word_is(struct kv_slice word, const char *name)
 {
     for (size_t i = 0; i < word.size; i++) {
-        if (small_letter(word.data[i]) != (uint8_t)name[i] || name[i] == '\0') {
+        const uint8_t wanted = (uint8_t)name[i];
+
+        if (wanted >= 'a' && wanted <= 'z'
+                ? (word.data[i] | 0x20) != wanted
+                : small_letter(word.data[i]) != wanted || wanted == '\0') {
             return false;
         }
     }

@@ -42,6 +42,11 @@ static inline uint8_t *put_head(uint8_t *p, char type, int64_t number)
     *p++ = (uint8_t)type;
     if (number >= 0 && number < 10) {
         *p++ = (uint8_t)('0' + number);
+    } else if (number >= 10 && number < 1000) {
+        *p = (uint8_t)('0' + number / 100);
+        p += number >= 100;
+        *p++ = (uint8_t)('0' + number / 10 % 10);
+        *p++ = (uint8_t)('0' + number % 10);
     } else {
         p += kv_int64_format(number, (char *)p);
     }

@@ -4,6 +4,7 @@
 
 #include "common/assert.h"
 #include "common/budget.h"
+#include "common/inline.h"
 
 #include <stdlib.h>
 
@@ -67,7 +68,7 @@ static bool may_have(struct kv_net_room *room, uint64_t request_id)
     return has_share(bytes > held ? bytes - held : 0);
 }
 
-enum kv_reply_room
+KV_INLINE enum kv_reply_room
 kv_net_room_for_reply(struct kv_server *server, struct kv_net_room *room, uint64_t request_id)
 {
     /* Others do not wait for who gets much, unless they get as much together. */

@@ -44,6 +44,16 @@ static void do_item(struct kv_server *server, struct kv_net_item *item)
     kv_net_batch_release(request->batch);
 }
 
+/* A network thread has written the request, so it lies in the cache of another processor. */
+static KV_INLINE void prefetch_item(const struct kv_net_item *item)
+{
+    __builtin_prefetch(item->next);
+#pragma GCC unroll 8
+    for (size_t at = 0; at < sizeof *item->request; at += 64) {
+        __builtin_prefetch((const char *)item->request + at, 1);
+    }
+}
+
 static void take_batches(struct kv_server *server)
 {
     for (unsigned i = 0; i < server->n_threads; i++) {
@@ -57,6 +67,9 @@ static void take_batches(struct kv_server *server)
 
             for (struct kv_net_item *item = batch->first, *next; item; item = next) {
                 next = item->next;
+                if (next && !server->is_single) {
+                    prefetch_item(next);
+                }
                 do_item(server, item);
                 n++;
             }

@@ -86,7 +86,7 @@ static void note_deadline(struct kv_node *node, const struct kv_op *op)
     }
 }
 
-static KV_INLINE void move(struct kv_node *node, struct kv_op *op, enum kv_op_state state)
+KV_INLINE void kv_node_move(struct kv_node *node, struct kv_op *op, enum kv_op_state state)
 {
     unlink_op(node, op);
     op->state = (uint8_t)state;
@@ -97,11 +97,6 @@ static KV_INLINE void move(struct kv_node *node, struct kv_op *op, enum kv_op_st
     if (op->cls == KV_COMMAND_SUBSCRIBE && op->listener) {
         kv_node_progress_wake(node, op->listener);
     }
-}
-
-KV_FLAT void kv_node_move(struct kv_node *node, struct kv_op *op, enum kv_op_state state)
-{
-    move(node, op, state);
 }
 
 void kv_node_move_first(struct kv_node *node, struct kv_op *op, enum kv_op_state state)
@@ -168,7 +163,7 @@ KV_INLINE void kv_node_forget_places(struct kv_node *node, struct kv_op *op)
     }
 }
 
-void kv_node_release(struct kv_node *node, struct kv_op *op)
+KV_INLINE void kv_node_release(struct kv_node *node, struct kv_op *op)
 {
     KV_ASSERT(op != node->slice.op);
     if (op->listener && op->listener->last_stamped == op) {
@@ -196,7 +191,7 @@ void kv_node_release(struct kv_node *node, struct kv_op *op)
     if (op->long_read) {
         kv_node_long_read_left(op);
     }
-    move(node, op, KV_OP_NONE);
+    kv_node_move(node, op, KV_OP_NONE);
     if (op->stream) {
         kv_budget_charge(KV_BUDGET_CONNECTIONS, -(int64_t)sizeof *op->stream);
         free(op->stream);

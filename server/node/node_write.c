@@ -289,7 +289,7 @@ static bool propose_some(struct kv_node *node, enum kv_op_state from)
            propose_batch(node, &batch);
 }
 
-void kv_node_queue_write(struct kv_node *node, struct kv_op *op)
+KV_INLINE void kv_node_queue_write(struct kv_node *node, struct kv_op *op)
 {
     const uint64_t most = node->options.large_elements;
     uint64_t elements;

@@ -109,10 +109,10 @@ static struct kv_slice listed_text(struct kv_store *store, const struct kv_strin
                                       : kv_slice_of(string->flat, string->size);
 }
 
-void kv_key_value_fill(struct kv_machine *machine,
-                       Kv__KeyValue *kv,
-                       const struct kv_record *record,
-                       bool keys_only)
+KV_INLINE void kv_key_value_fill(struct kv_machine *machine,
+                                 Kv__KeyValue *kv,
+                                 const struct kv_record *record,
+                                 bool keys_only)
 {
     struct kv_slice key = kv_record_key(record);
     struct kv_slice value = kv_record_value(record);

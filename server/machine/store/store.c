@@ -175,7 +175,7 @@ kv_store_record_at(struct kv_store *store, const struct kv_record *newest, int64
     return record && !record->tombstone ? record : NULL;
 }
 
-const struct kv_record *
+KV_INLINE const struct kv_record *
 kv_store_get_at(struct kv_store *store, struct kv_slice key, int64_t revision)
 {
     if (revision == 0) {
@@ -485,7 +485,7 @@ int kv_held_check(struct kv_held *held, uint64_t more, struct kv_refusal *refusa
                         held->max_bytes);
 }
 
-int kv_store_work(struct kv_store *store, uint64_t n, struct kv_refusal *refusal)
+KV_FLAT int kv_store_work(struct kv_store *store, uint64_t n, struct kv_refusal *refusal)
 {
     const int status = kv_store_steps(store, n, refusal);
 

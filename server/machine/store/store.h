@@ -251,11 +251,12 @@ static inline void kv_store_count_version(struct kv_store *store, const struct k
 {
     /* An index of scores or deadlines has the name a second time. */
     const bool is_indexed = record->has_expiry || record->type == KV_MACHINE_TYPE_ZSET;
+    const uint64_t cost = kv_record_cost(record);
 
-    store->written_bytes += kv_record_cost(record);
-    store->held.made_bytes += kv_record_cost(record) + KV_HELD_VERSION_BYTES +
+    store->held.made_bytes += cost + KV_HELD_VERSION_BYTES +
                               (record->is_element ? 0 : KV_HELD_KEY_BYTES) +
                               (is_indexed ? kv_record_key(record).size : 0);
+    store->written_bytes += cost;
 }
 void kv_store_delete(struct kv_store *store, struct kv_slice key);
 /* As kv_store_delete(), of a key whose deadline has passed. */

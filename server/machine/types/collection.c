@@ -37,12 +37,12 @@ void kv_collection_create(struct kv_store *store,
     ret_collection->changed = true;
 }
 
-int kv_collection_open(struct kv_store *store,
-                       struct kv_slice key,
-                       enum kv_machine_type type,
-                       int64_t revision,
-                       struct kv_refusal *refusal,
-                       struct kv_collection *ret_collection)
+KV_FLAT int kv_collection_open(struct kv_store *store,
+                               struct kv_slice key,
+                               enum kv_machine_type type,
+                               int64_t revision,
+                               struct kv_refusal *refusal,
+                               struct kv_collection *ret_collection)
 {
     const struct kv_record *record;
     int status = kv_store_check_key_at(store, key, revision, refusal);

@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/fiber.h"
+#include "common/inline.h"
 #include "server/machine/store/zset_index.h"
 
 #include <stdlib.h>
@@ -47,7 +48,8 @@ static size_t find_place(const struct kv_packed *packed, const struct kv_element
     return at;
 }
 
-bool kv_machine_zset_find(struct kv_collection *zset, struct kv_slice member, double *ret_score)
+KV_INLINE bool
+kv_machine_zset_find(struct kv_collection *zset, struct kv_slice member, double *ret_score)
 {
     const struct kv_record *record;
     size_t at, end;

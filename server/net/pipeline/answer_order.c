@@ -64,10 +64,10 @@ int kv_answer_order_add_held(struct kv_answer_order *order, size_t at)
     return status;
 }
 
-int kv_answer_order_put(struct kv_answer_order *order,
-                        uint64_t number,
-                        struct kv_slice bytes,
-                        struct kv_buf *out)
+KV_INLINE int kv_answer_order_put(struct kv_answer_order *order,
+                                  uint64_t number,
+                                  struct kv_slice bytes,
+                                  struct kv_buf *out)
 {
     struct kv_answer_place *place = place_of(order, number);
 

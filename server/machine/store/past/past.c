@@ -1,5 +1,6 @@
 #include "server/machine/store/past/past.h"
 
+#include "common/inline.h"
 #include "server/machine/store/store.h"
 
 enum { WORK_PER_ENTRY = 4096 };
@@ -64,10 +65,10 @@ const char *kv_past_advice(const struct kv_store *store, int64_t floor)
                : "";
 }
 
-int kv_past_check(struct kv_store *store,
-                  const struct kv_key_span *span,
-                  int64_t revision,
-                  struct kv_refusal *refusal)
+KV_APART int kv_past_check(struct kv_store *store,
+                           const struct kv_key_span *span,
+                           int64_t revision,
+                           struct kv_refusal *refusal)
 {
     int64_t floor;
 
