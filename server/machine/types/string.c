@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/fiber.h"
+#include "common/inline.h"
 #include "common/math/min_max.h"
 #include "common/reached.h"
 #include "server/machine/store/memory.h"
@@ -110,8 +111,9 @@ static bool take_piece(struct kv_string_cursor *cursor, size_t offset, struct kv
     return true;
 }
 
-bool kv_string_next(struct kv_string_cursor *cursor)
+KV_FLAT bool kv_string_next(struct kv_string_cursor *cursor)
 {
+    enum { PAGES_AHEAD = 4 };
     const struct kv_string *string = cursor->string;
     struct kv_store *store = cursor->store;
 
@@ -128,10 +130,13 @@ bool kv_string_next(struct kv_string_cursor *cursor)
             break;
         }
         kv_fiber_step();
+        kv_tree_cursor_prefetch(&cursor->tree, PAGES_AHEAD);
         kv_tree_next(&cursor->tree);
         /* How many of the dead are still there must decide nothing (M10). */
         cursor->n_visited += !kv_store_is_dead(store, page);
-        page = kv_store_record_at(store, page, cursor->revision);
+        if (page->tombstone || page->mod_revision > cursor->revision) {
+            page = kv_store_record_at(store, page, cursor->revision);
+        }
         if (page && take_piece(cursor, offset_of_page(page), kv_record_value(page))) {
             return true;
         }
