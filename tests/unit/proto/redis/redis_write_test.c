@@ -4,6 +4,8 @@
 #include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -137,6 +139,43 @@ static void test_doubles(void **state)
     }
 }
 
+static void test_short_decimals_are_those_of_strtod(void **state)
+{
+    uint64_t random = 1;
+
+    (void)state;
+    for (size_t i = 0; i < 300000; i++) {
+        char text[20] = "", *end;
+        double value, expected;
+
+        for (size_t at = 0; at <= i % 18; at++) {
+            random = random * UINT64_C(6364136223846793005) + 1;
+            text[at] = "00123456789.-"[(random >> 33) % (at < 2 ? 13 : 12)];
+        }
+        expected = strtod(text, &end);
+        assert_int_equal(kv_redis_parse_double(kv_slice_str(text), &value), *end == '\0');
+        if (*end == '\0') {
+            assert_memory_equal(&value, &expected, sizeof value);
+        }
+    }
+}
+
+static void test_small_integers_are_those_of_printf(void **state)
+{
+    struct kv_buf buf;
+    char text[16];
+
+    (void)state;
+    kv_buf_init(&buf, 1024);
+    for (int i = -1100; i <= 11000; i++) {
+        kv_buf_clear(&buf);
+        kv_redis_write_integer(&(struct kv_redis_out){.to = &buf}, i);
+        assert_int_equal(buf.size, snprintf(text, sizeof text, ":%d\r\n", i));
+        assert_memory_equal(buf.data, text, buf.size);
+    }
+    kv_buf_deinit(&buf);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -144,6 +183,8 @@ int main(void)
         cmocka_unit_test(test_nothing_follows_a_failed_write),
         cmocka_unit_test(test_integers),
         cmocka_unit_test(test_doubles),
+        cmocka_unit_test(test_short_decimals_are_those_of_strtod),
+        cmocka_unit_test(test_small_integers_are_those_of_printf),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -2,6 +2,7 @@
  * prefetches and packing, and with pins whose views must not change. KV_SEED replays one run. */
 #include "server/machine/store/tree/tree.h"
 
+#include "server/machine/store/tree/tree_internal.h"
 #include "tests/support/c/rnd.h"
 #include "tests/support/c/seeds.h"
 
@@ -192,6 +193,28 @@ static void check_skipping(void)
                                          key_of(order[i - 1], text)));
 }
 
+/* Changes neighbours that are found by their rank, as the pops and pushes of a list do. */
+static void change_by_rank(int step)
+{
+    const unsigned first = (unsigned)rnd(KEYS);
+    struct kv_pack_key memory;
+    uint64_t rank = 0;
+    char text[24];
+
+    for (unsigned i = 0; i < KEYS && i < first + 40; i++) {
+        if (i >= first && model.records[order[i]] > 0) {
+            assert_true(
+                kv_slice_equal(kv_tree_move_to_nth(&tree, rank, &memory), key_of(order[i], text)));
+        }
+        if (i >= first && rnd(4) == 0) {
+            take(order[i]);
+        } else if (i >= first) {
+            put(order[i], step, rnd(2) == 0);
+        }
+        rank += model.records[order[i]] > 0;
+    }
+}
+
 /* Tombstones for a stretch of keys. */
 static void bury(int step)
 {
@@ -282,6 +305,9 @@ static void run(uint64_t seed)
             put(number, step, rnd(5) == 0);
         } else {
             take(number);
+        }
+        if (rnd(200) == 0) {
+            change_by_rank(step);
         }
         if (seed % 2 && rnd(400) == 0) {
             toggle_pin();
@@ -383,11 +409,26 @@ static void leaves_are_appended_whole(void **state)
     kv_slabs_deinit(&slabs);
 }
 
+static void each_byte_of_a_key_is_compared(void **state)
+{
+    uint8_t a[48] = {0}, b[48] = {0};
+
+    (void)state;
+    for (size_t at = 0; at < sizeof a; at++) {
+        b[at] = 1;
+        for (size_t size = 0; size <= sizeof a; size++) {
+            assert_int_equal(kv_tree_same_bytes(a, b, size), size <= at);
+        }
+        b[at] = 0;
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_tree_is_a_sorted_array),
         cmocka_unit_test(keys_in_order_are_appended),
+        cmocka_unit_test(each_byte_of_a_key_is_compared),
         cmocka_unit_test(leaves_are_appended_whole),
     };
 
