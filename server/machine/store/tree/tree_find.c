@@ -212,7 +212,7 @@ static void fetch_leaves(struct descent *descents, size_t n)
             if (i % 16 == 0 && i >= leaf->n) {
                 break;
             }
-            __builtin_prefetch((const char *)leaf->prefixes + (i + 8) * sizeof leaf->prefixes[0]);
+            __builtin_prefetch((const char *)leaf->prefixes + (i + 7) * sizeof leaf->prefixes[0]);
         }
     }
     for (struct descent *descent = descents; descent < descents + n; descent++) {
