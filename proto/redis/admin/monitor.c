@@ -3,6 +3,7 @@
 
 #include "common/budget.h"
 #include "common/inline.h"
+#include "common/math/min_max.h"
 #include "proto/redis/access.h"
 
 #include <inttypes.h>
@@ -100,10 +101,15 @@ size_t kv_redis_monitor_format(const struct kv_redis_call *call,
 }
 
 /* Each monitor has a copy of the lines, and all copies grow in the same turn. So more than two
- * monitors share one bound. */
+ * monitors share one bound. It is lower while memory is short: each copy is too small to be closed
+ * for memory, so the node would close other clients. */
 static bool may_have(const struct kv_redis_host *host, size_t bytes)
 {
-    return host->n_monitors <= 2 || bytes <= KV_REDIS_MONITOR_BYTES_MAX / host->n_monitors;
+    const uint64_t most = kv_budget_pressure() >= KV_BUDGET_SHORT
+                              ? kv_min_u64(KV_REDIS_MONITOR_BYTES_MAX, kv_budget_few_bytes())
+                              : KV_REDIS_MONITOR_BYTES_MAX;
+
+    return host->n_monitors <= 2 || bytes <= most / host->n_monitors;
 }
 
 void kv_redis_monitor_send(struct kv_redis_host *host, struct kv_slice lines)

@@ -1,4 +1,6 @@
 /* What clients of redis share: cursors, slow commands, the list of clients; and patterns. */
+#include "common/budget.h"
+#include "proto/redis/admin/monitor.h"
 #include "proto/redis/glob.h"
 #include "proto/redis/peers.h"
 #include "proto/redis/redis.h"
@@ -218,6 +220,36 @@ static void test_glob(void **state)
                          "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaab"));
 }
 
+/* Beyond the share, the node would close the client that holds most, and that is no monitor. */
+static void test_many_monitors_stay_within_the_share(void **state)
+{
+    enum { MONITORS = 200, LINES = 100 };
+    static struct kv_redis_client monitors[MONITORS];
+    static const uint8_t line[4000];
+    struct kv_redis_host *host = *state;
+    int64_t unsent_bytes;
+
+    kv_budget_set_limit(256 * KV_MIB);
+    unsent_bytes = (int64_t)kv_budget_client_share() / 2;
+    kv_budget_charge(KV_BUDGET_CONNECTIONS, unsent_bytes);
+    for (size_t i = 0; i < MONITORS; i++) {
+        kv_buf_init(&monitors[i].monitored, KV_REDIS_MONITOR_BYTES_MAX);
+        monitors[i].next_monitor = host->monitors;
+        host->monitors = &monitors[i];
+        host->n_monitors++;
+    }
+    for (size_t i = 0; i < LINES; i++) {
+        kv_redis_monitor_send(host, kv_slice_of(line, sizeof line));
+        assert_true(kv_budget_pressure() < KV_BUDGET_EXCEEDED);
+    }
+    for (size_t i = 0; i < MONITORS; i++) {
+        assert_true(monitors[i].is_killed);
+    }
+    host->monitors = NULL;
+    kv_budget_charge(KV_BUDGET_CONNECTIONS, -unsent_bytes);
+    kv_budget_set_limit(0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -226,6 +258,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_malformed_questions, setup, teardown),
         cmocka_unit_test_setup_teardown(test_places_have_a_size, setup, teardown),
         cmocka_unit_test_setup_teardown(test_slow_commands, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_many_monitors_stay_within_the_share, setup, teardown),
         cmocka_unit_test(test_glob),
         cmocka_unit_test(test_the_matcher_agrees_with_glob),
     };
