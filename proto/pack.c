@@ -24,8 +24,8 @@ enum mode {
 
 struct writer {
     enum mode mode;
-    bool has_steps; /* of a fiber: for the elements of lists, and for bytes */
-    bool is_frequent;
+    bool has_steps;   /* of a fiber: for the elements of lists, and for bytes */
+    bool is_at_oneof; /* of a request or a reply */
     uint8_t *to;
     size_t size;
     size_t room; /* at `to`, for MEASURE_AND_WRITE */
@@ -61,17 +61,21 @@ INLINED size_t put_inner(const struct writer *writer,
                          const ProtobufCMessage *message,
                          uint8_t *to)
 {
-#define SIZE(name) writer->is_frequent &&type == &kv__##name##__descriptor ? size_##name(message):
-#define PACK(name) \
-    writer->is_frequent &&type == &kv__##name##__descriptor ? pack_##name(message, to):
+#define PUT_IF(name)                                                                    \
+    if (type == &kv__##name##__descriptor) {                                            \
+        return writer->mode == WRITE ? pack_##name(message, to) : size_##name(message); \
+    }
     if (writer->has_steps) {
         return writer->mode == WRITE ? kv_proto_pack_in_steps(message, to)
                                      : kv_proto_size_in_steps(message);
     }
-    if (writer->mode == WRITE) {
-        return FREQUENT_MESSAGES(PACK) kv_proto_pack(message, to);
+    if (writer->is_at_oneof) {
+        FREQUENT_COMMANDS(PUT_IF)
+        FREQUENT_RESULTS(PUT_IF)
+    } else {
+        FREQUENT_PARTS(PUT_IF)
     }
-    return FREQUENT_MESSAGES(SIZE) kv_proto_size(message);
+    return writer->mode == WRITE ? kv_proto_pack(message, to) : kv_proto_size(message);
 }
 
 INLINED void put_number(struct writer *writer, uint64_t value)
@@ -276,6 +280,7 @@ INLINED bool put_fields(struct writer *writer,
 
         KV_ASSERT(fields[n].flags & PROTOBUF_C_FIELD_FLAG_ONEOF);
         if (id != 0 && member) {
+            writer->is_at_oneof = true;
             put_message(writer, id, member->descriptor, member, true);
         }
     }
@@ -294,22 +299,21 @@ INLINED size_t put_all(struct writer writer,
                                 : protobuf_c_message_pack(message, writer.to);
 }
 
-#define DEFINE_FOR(name, type, frequent)                                                          \
-    __attribute__((noinline)) static size_t size_##name(const ProtobufCMessage *message)          \
-    {                                                                                             \
-        return put_all((struct writer){.mode = COUNT, .is_frequent = (frequent)}, type, message); \
-    }                                                                                             \
-    __attribute__((noinline)) static size_t pack_##name(const ProtobufCMessage *message,          \
-                                                        uint8_t *to)                              \
-    {                                                                                             \
-        return put_all(                                                                           \
-            (struct writer){.mode = WRITE, .is_frequent = (frequent), .to = to}, type, message);  \
+#define DEFINE_FOR(name, type)                                                           \
+    __attribute__((noinline)) static size_t size_##name(const ProtobufCMessage *message) \
+    {                                                                                    \
+        return put_all((struct writer){.mode = COUNT}, type, message);                   \
+    }                                                                                    \
+    __attribute__((noinline)) static size_t pack_##name(const ProtobufCMessage *message, \
+                                                        uint8_t *to)                     \
+    {                                                                                    \
+        return put_all((struct writer){.mode = WRITE, .to = to}, type, message);         \
     }
-#define DEFINE(name) DEFINE_FOR(name, &kv__##name##__descriptor, true)
+#define DEFINE(name) DEFINE_FOR(name, &kv__##name##__descriptor)
 FREQUENT_MESSAGES(DEFINE)
 DEFINE(request)
 DEFINE(reply)
-DEFINE_FOR(any, message->descriptor, false)
+DEFINE_FOR(any, message->descriptor)
 
 size_t kv_proto_size(const ProtobufCMessage *message)
 {

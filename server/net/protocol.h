@@ -98,7 +98,7 @@ struct kv_protocol {
     void (*tick)(struct kv_conn *conn);
 
     /* --- on the core --- */
-    /* About what the answer takes. NULL: as much as the packed message. */
+    /* About what the answer takes. NULL, or SIZE_MAX: as much as the packed message. */
     size_t (*reply_size)(const Kv__Reply *reply);
     /* These append what `answer` gets; KV_NO_MEMORY. */
     /* size: of the reply as a packed message; `to` has room for so much. */

@@ -294,8 +294,10 @@ static bool is_one_copy(const Kv__Reply *reply, size_t size)
 void kv_server_on_reply(void *arg, struct kv_op *op, const Kv__Reply *reply)
 {
     struct kv_net_request *request = (struct kv_net_request *)op;
-    const size_t size = request->protocol->reply_size ? request->protocol->reply_size(reply)
-                                                      : kv_proto_size(&reply->base);
+    const size_t estimate =
+        request->protocol->reply_size ? request->protocol->reply_size(reply) : SIZE_MAX;
+    const bool is_exact = estimate == SIZE_MAX;
+    const size_t size = is_exact ? kv_proto_size(&reply->base) : estimate;
 
     if (is_too_much(request, size)) {
         answer_too_much(request, reply->revision);
@@ -305,7 +307,7 @@ void kv_server_on_reply(void *arg, struct kv_op *op, const Kv__Reply *reply)
     if (reply->code == KV__CODE__OK &&
         (op->cls == KV_COMMAND_WRITE || reply->result_case == KV__REPLY__RESULT_TXN) &&
         kv_render_takes_long(op, size) && !is_one_copy(reply, size) &&
-        kv_render_later(arg, request, reply)) {
+        kv_render_later(arg, request, reply, is_exact ? size : kv_proto_size(&reply->base))) {
         return;
     }
     add_reply(request, reply, size);

@@ -55,6 +55,8 @@ size_t kv_resp_reply_size(const Kv__Reply *reply)
         return SHORT_BYTES + (reply->list_pop->n_elements == 1
                                   ? reply->list_pop->key.len + reply->list_pop->elements[0].len
                                   : kv_proto_size(&reply->list_pop->base));
+    case KV__REPLY__RESULT_TXN:
+        return SIZE_MAX;
     default:
         /* All results are at this place. The fields of the reply around them take long to count. */
         return SHORT_BYTES + kv_proto_size(&reply->put->base);

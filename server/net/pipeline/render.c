@@ -92,9 +92,10 @@ static void answer_first(struct kv_server *server)
 
 bool kv_render_later(struct kv_server *server,
                      struct kv_net_request *request,
-                     const Kv__Reply *reply)
+                     const Kv__Reply *reply,
+                     size_t packed_size)
 {
-    uint8_t *packed = add(server, request, kv_proto_size(&reply->base), reply->revision);
+    uint8_t *packed = add(server, request, packed_size, reply->revision);
 
     if (packed) {
         kv_proto_pack(&reply->base, packed);

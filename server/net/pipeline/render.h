@@ -26,7 +26,8 @@ static inline bool kv_render_takes_long(const struct kv_op *op, size_t size)
  * kv_net_answer_with(). False: no memory, and nothing is done. */
 bool kv_render_later(struct kv_server *server,
                      struct kv_net_request *request,
-                     const Kv__Reply *reply) KV_MUST_CHECK;
+                     const Kv__Reply *reply,
+                     size_t packed_size) KV_MUST_CHECK;
 bool kv_render_packed_later(struct kv_server *server,
                             struct kv_net_request *request,
                             struct kv_slice reply,
