@@ -143,38 +143,67 @@ static void ask_keys(struct kv_redis_call *call, ProtobufCBinaryData cursor)
     }
 }
 
+/* A place among the keys of all spans. */
+struct place {
+    const Kv__RangeResult *const *results;
+    size_t span, at;
+};
+
+/* NULL: there is none. */
+static const Kv__KeyValue *
+next_wanted(const struct kv_redis_call *call, struct kv_redis_matcher *matcher, struct place *place)
+{
+    for (; place->span < SPANS_MAX && place->results[place->span]; place->span++, place->at = 0) {
+        const Kv__RangeResult *result = place->results[place->span];
+
+        while (place->at < result->n_kvs) {
+            const Kv__KeyValue *kv = result->kvs[place->at++];
+
+            if (is_wanted(call, matcher, kv)) {
+                return kv;
+            }
+        }
+    }
+    return NULL;
+}
+
 static size_t count_keys(const struct kv_redis_call *call, const Kv__RangeResult *const *results)
 {
+    struct place place = {.results = results};
     struct kv_redis_matcher matcher;
     size_t n = 0;
 
     kv_redis_begin_matching(call, &matcher);
-    for (size_t i = 0; i < SPANS_MAX && results[i]; i++) {
-        for (size_t k = 0; k < results[i]->n_kvs; k++) {
-            n += is_wanted(call, &matcher, results[i]->kvs[k]);
-        }
+    while (next_wanted(call, &matcher, &place)) {
+        n++;
     }
     return n;
 }
 
+/* The answer begins with the number of keys, so those beyond KEPT_MAX are matched twice. */
 static void write_keys(const struct kv_redis_call *call,
                        const Kv__RangeResult *const *results,
                        size_t most,
                        struct kv_redis_out *out)
 {
-    size_t n = count_keys(call, results);
+    enum { KEPT_MAX = 1024 };
+    const Kv__KeyValue *kept[KEPT_MAX], *kv;
+    struct place place = {.results = results}, rest = place;
     struct kv_redis_matcher matcher;
+    size_t n = 0;
 
     kv_redis_begin_matching(call, &matcher);
-    n = n < most ? n : most;
-    kv_redis_write_array(out, n);
-    for (size_t i = 0; i < SPANS_MAX && results[i]; i++) {
-        for (size_t k = 0; k < results[i]->n_kvs && n > 0; k++) {
-            if (is_wanted(call, &matcher, results[i]->kvs[k])) {
-                kv_redis_write_bulk(out, kv_redis_name_of(call, results[i]->kvs[k]->key));
-                n--;
-            }
+    for (; n < most && (kv = next_wanted(call, &matcher, &place)); n++) {
+        if (n < KEPT_MAX) {
+            kept[n] = kv;
+            rest = place;
         }
+    }
+    kv_redis_write_array(out, n);
+    for (size_t i = 0; i < n && (kv = i < KEPT_MAX ? kept[i] : next_wanted(call, &matcher, &rest));
+         i++) {
+        kv_fiber_step();
+        kv_redis_write_bulk(out, kv_redis_name_of(call, kv->key));
     }
 }
 

@@ -227,24 +227,23 @@ kv_count_keys(const struct kv_machine *machine, const Kv__KeyRange *range, uint6
 
 void kv_machine_reserve_kvs(struct kv_machine *machine, size_t n)
 {
-    size_t capacity = machine->kvs_capacity ? machine->kvs_capacity : 1;
-    Kv__KeyValue *kvs = machine->kvs;
+    const size_t before = machine->kvs_capacity;
+    size_t capacity = before ? before : 1;
+    Kv__KeyValue *added, **pointers;
 
-    if (n <= machine->kvs_capacity) {
+    if (n <= before) {
         return;
     }
     while (capacity < n) {
         capacity *= 2;
     }
-    machine->kvs = kv_reply_alloc(machine, capacity * sizeof *machine->kvs);
-    machine->kv_pointers = kv_reply_alloc(machine, capacity * sizeof(Kv__KeyValue *));
+    added = kv_reply_alloc(machine, (capacity - before) * sizeof *added);
+    pointers = kv_reply_alloc(machine, capacity * sizeof(Kv__KeyValue *));
     machine->store.held.scratch_bytes += capacity * KV_HELD_KEY_BYTES;
-    if (machine->kvs_capacity > 0) {
-        memcpy(machine->kvs, kvs, machine->kvs_capacity * sizeof *kvs);
-    }
     for (size_t i = 0; i < capacity; i++) {
-        machine->kv_pointers[i] = &machine->kvs[i];
+        pointers[i] = i < before ? machine->kv_pointers[i] : &added[i - before];
     }
+    machine->kv_pointers = pointers;
     machine->kvs_capacity = capacity;
 }
 
@@ -265,7 +264,6 @@ void kv_machine_reserve_records(struct kv_machine *machine, size_t n)
 
 void kv_machine_reset_scratch(struct kv_machine *machine)
 {
-    machine->kvs = NULL;
     machine->kv_pointers = NULL;
     machine->kvs_capacity = 0;
 }

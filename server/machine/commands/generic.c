@@ -215,7 +215,7 @@ int kv_run_delete(struct kv_machine *machine, const Kv__Request *request, struct
         if (kv_store_get(&machine->store, kv_record_key(record))) {
             kv_store_delete(&machine->store, kv_record_key(record));
             if (command->return_previous) {
-                kv_answer_key_value(machine, &machine->kvs[deleted], record, false);
+                kv_answer_key_value(machine, machine->kv_pointers[deleted], record, false);
             }
             deleted++;
         }

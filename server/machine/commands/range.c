@@ -198,8 +198,8 @@ static bool holds_too_much(struct kv_machine *machine, const struct query *query
     return ends;
 }
 
-/* Fills machine->kvs (unless count_only) with what the query finds, at least one key when there is
- * any. */
+/* Fills machine->kv_pointers (unless count_only) with what the query finds, at least one key when
+ * there is any. */
 static struct found collect(struct kv_machine *machine, const struct query *query)
 {
     const Kv__Range *range = query->range;
@@ -238,7 +238,8 @@ static struct found collect(struct kv_machine *machine, const struct query *quer
             bytes += cost;
             if (!range->count_only) {
                 kv_machine_reserve_kvs(machine, found.n + 1);
-                kv_answer_key_value(machine, &machine->kvs[found.n], record, range->keys_only);
+                kv_answer_key_value(
+                    machine, machine->kv_pointers[found.n], record, range->keys_only);
             }
             found.n++;
         }
@@ -329,7 +330,7 @@ static int collect_ordered(struct kv_machine *machine,
             break;
         }
         kv_machine_reserve_kvs(machine, found->n + 1);
-        kv_answer_key_value(machine, &machine->kvs[found->n], record, range->keys_only);
+        kv_answer_key_value(machine, machine->kv_pointers[found->n], record, range->keys_only);
         found->last = kv_record_key(record);
     }
     found->more = order.has_more || found->n < order.n;

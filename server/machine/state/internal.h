@@ -109,7 +109,6 @@ struct kv_machine {
         uint64_t estimate;
     } hll_memos[256];
     /* Scratch for replies of several keys, in the arena. */
-    Kv__KeyValue *kvs;
     Kv__KeyValue **kv_pointers;
     size_t kvs_capacity;
     const struct kv_record **records;
