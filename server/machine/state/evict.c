@@ -114,8 +114,25 @@ static void draw(const struct kv_machine *machine,
     }
 }
 
-/* Takes about n keys of the cache, in the order of eviction. Returns how many of them may be
- * evicted: all, if the cache has no other keys. */
+/* Leaves the first n in the order of eviction, and overwrites others. Most need one comparison. */
+static void choose_first(struct sample *sample, size_t n)
+{
+    struct candidate *all = sample->candidates;
+
+    qsort(all, n, sizeof *all, compare_candidates);
+    for (size_t i = n; i < sample->n; i++) {
+        const struct candidate next = all[i];
+        size_t at = n;
+
+        for (; at > 0 && compare_candidates(&next, &all[at - 1]) < 0; at--) {
+            all[at] = all[at - 1];
+        }
+        all[at] = next;
+    }
+}
+
+/* Takes about n keys of the cache. Returns how many of them may be evicted: all, if the cache has
+ * no other keys. These come first, in the order of eviction. */
 static size_t take_sample(const struct kv_machine *machine,
                           const struct kv_cache_scope *scope,
                           size_t n,
@@ -133,9 +150,10 @@ static size_t take_sample(const struct kv_machine *machine,
         draw(machine, scope, pool, n_draws, sample);
         is_whole = is_whole && n_draws == pool->count;
     }
-    qsort(sample->candidates, sample->n, sizeof *sample->candidates, compare_candidates);
-    return is_whole ? sample->n
-                    : (sample->n + KV_EVICT_SAMPLES_PER_KEY - 1) / KV_EVICT_SAMPLES_PER_KEY;
+    n = is_whole ? sample->n
+                 : (sample->n + KV_EVICT_SAMPLES_PER_KEY - 1) / KV_EVICT_SAMPLES_PER_KEY;
+    choose_first(sample, n);
+    return n;
 }
 
 static void
