@@ -209,6 +209,9 @@ foreach(file ${pytest_files})
     elseif(file MATCHES "/test_redis_sizes")
         # Three nodes must apply its largest commands within the 5 s that a Redis write may take.
         kv_add_pytest(integration ${file} 300 ${alone})
+    elseif(file MATCHES "/test_redis_memory_limits")
+        # It fills two cores for two minutes, and its leader has the default election timeout.
+        kv_add_pytest(integration ${file} 600 ${alone})
     elseif(file MATCHES "/test_soak")
         # Its loads fill two cores, and a follower must still answer a read within 5 s.
         kv_add_pytest(fault ${file} 600 ${alone})
