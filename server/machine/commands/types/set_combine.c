@@ -153,18 +153,52 @@ static int compare(const void *a, const void *b)
                             kv_slice_of_proto(*(const ProtobufCBinaryData *)b));
 }
 
+/* Sorts n items, of which the first n_left and the others are sorted already. */
+static void merge(ProtobufCBinaryData *items, size_t n_left, size_t n)
+{
+    ProtobufCBinaryData *left = malloc(n_left * sizeof *left);
+
+    if (!left) {
+        qsort(items, n, sizeof *items, compare);
+        return;
+    }
+    memcpy(left, items, n_left * sizeof *left);
+    for (size_t i = 0, right = n_left, to = 0; i < n_left; to++) {
+        items[to] = right < n && compare(&items[right], &left[i]) < 0 ? items[right++] : left[i++];
+    }
+    free(left);
+}
+
+/* Appends the members of one or more sets in order, with their duplicates. */
+static int append_sorted(struct members *members,
+                         const ProtobufCBinaryData *keys,
+                         size_t n_keys,
+                         struct kv_answer *answer)
+{
+    const size_t first = members->n, half = n_keys / 2;
+    size_t middle;
+    int status;
+
+    if (n_keys == 1) {
+        return append(members, keys[0], answer);
+    }
+    status = append_sorted(members, keys, half, answer);
+    middle = members->n;
+    status = status ? status : append_sorted(members, keys + half, n_keys - half, answer);
+    if (status == 0 && first < middle && middle < members->n) {
+        merge(members->items + first, middle - first, members->n - first);
+    }
+    return status;
+}
+
 static int unite(struct members *members, const Kv__SetCombine *command, struct kv_answer *answer)
 {
+    const int status = append_sorted(members, command->keys, command->n_keys, answer);
     size_t kept = 0;
-    int status = 0;
 
-    for (size_t i = 0; i < command->n_keys && status == 0; i++) {
-        status = append(members, command->keys[i], answer);
-    }
-    if (status != 0 || members->n == 0) {
+    if (status != 0) {
         return status;
     }
-    qsort(members->items, members->n, sizeof *members->items, compare);
     for (size_t i = 0; i < members->n; i++) {
         if (kept == 0 || compare(&members->items[kept - 1], &members->items[i]) != 0) {
             members->items[kept++] = members->items[i];
