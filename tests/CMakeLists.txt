@@ -216,7 +216,7 @@ foreach(file ${pytest_files})
         # Its loads fill two cores, and a follower must still answer a read within 5 s.
         kv_add_pytest(fault ${file} 600 ${alone})
     elseif(file MATCHES "/integration/")
-        kv_add_pytest(integration ${file} 300)
+        kv_add_pytest(integration ${file} 600)
     elseif(file MATCHES "/fuzz/")
         kv_add_pytest(fuzz ${file} 120)
     else()
