@@ -27,13 +27,22 @@ class Lease:
     number = 0
 
     def __init__(self, node, ttl_ms):
+        self.client = node.client()
+        wait_until(lambda: self.grant_and_put(ttl_ms), "a key with a lease")
+
+    def grant_and_put(self, ttl_ms):
+        """After a jump of its clock, a node closes its peer connections as silent. A forwarded
+        write then has an unknown outcome, so the next attempt takes a new lease and a new key."""
         Lease.number += 1
         self.key = b"clock/%d" % Lease.number
-        self.client = node.client()
         self.asked = time.monotonic()
-        lease = self.client.call(lease_grant=kv.LeaseGrant(ttl_ms=ttl_ms)).lease_grant.lease_id
+        reply = self.client.call(lease_grant=kv.LeaseGrant(ttl_ms=ttl_ms))
         self.granted = time.monotonic()
-        self.revision = self.client.put(self.key, b"x", lease_id=lease).revision
+        if reply.code == kv.OK:
+            reply = self.client.put(self.key, b"x", lease_id=reply.lease_grant.lease_id)
+        assert reply.code in (kv.OK, kv.OUTCOME_UNKNOWN), reply
+        self.revision = reply.revision
+        return reply.code == kv.OK
 
     def is_there(self):
         return self.client.get(self.key).code == kv.OK
