@@ -288,7 +288,8 @@ static KV_APART void answer_too_much(struct kv_net_request *request, int64_t rev
 static bool is_one_copy(const Kv__Reply *reply, size_t size)
 {
     return size <= KV_COPY_BYTES_MAX && reply->result_case != KV__REPLY__RESULT__NOT_SET &&
-           reply->get->base.descriptor == &kv__get_result__descriptor;
+           (reply->get->base.descriptor == &kv__get_result__descriptor ||
+            reply->result_case == KV__REPLY__RESULT_EXPIRE);
 }
 
 void kv_server_on_reply(void *arg, struct kv_op *op, const Kv__Reply *reply)

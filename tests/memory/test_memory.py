@@ -169,6 +169,16 @@ def test_the_kernel_keeps_little_for_a_client_that_does_not_read(node):
         assert unsent_bytes() < MIB // 4
 
 
+@pytest.mark.parametrize("command", [
+    "GETEX k EX 9999", "GETEX k PERSIST", "SET k v NX GET", "GETDEL k", "LPOP l", "LPOP l 2"])
+def test_the_large_reply_of_a_write_counts_as_memory(node, command):
+    with contextlib.ExitStack() as stack, node.redis() as client:
+        assert client.call("SET", "k", b"v" * MIB) == b"+OK\r\n"
+        assert client.call("RPUSH", "l", b"v" * MIB, "w") == b":2\r\n"
+        open_deaf(stack, node, encode(*command.split()))
+        wait_until(lambda: node.part_bytes("replies") >= MIB, "the reply counts")
+
+
 def test_monitors_that_do_not_read_are_closed(node):
     with contextlib.ExitStack() as stack, node.redis() as client:
         for _ in range(200):

@@ -45,8 +45,9 @@ size_t kv_resp_reply_size(const Kv__Reply *reply)
     case KV__REPLY__RESULT_LIST_PUSH:
     case KV__REPLY__RESULT_SET_ADD:
     case KV__REPLY__RESULT_ZSET_ADD:
-    case KV__REPLY__RESULT_EXPIRE:
         return SHORT_BYTES;
+    case KV__REPLY__RESULT_EXPIRE:
+        return SHORT_BYTES + (reply->expire->kv ? reply->expire->kv->value.len : 0);
     case KV__REPLY__RESULT_GET:
         return SHORT_BYTES + (reply->get->kv ? reply->get->kv->value.len : 0);
     case KV__REPLY__RESULT_PUT:
