@@ -104,7 +104,7 @@ struct kv_machine {
     XXH3_state_t *command_hash; /* scratch */
     /* No state: what reads have estimated of HyperLogLogs, by the hash of the key. */
     struct kv_hll_memo {
-        uint64_t key_hash;
+        uint8_t key[79], key_size; /* a longer key has no memo */
         int64_t mod_revision;
         uint64_t estimate;
     } hll_memos[256];

@@ -225,3 +225,11 @@ def test_stored_distances_differ_from_redis_in_the_last_digits_at_most(
         theirs, ours = ([float(one.split()[1]) for one in
                          parts(side.call("ZRANGE", "to", 0, -1, "WITHSCORES"))[1]] for side in both)
         assert ours == pytest.approx(theirs, rel=1e-14)
+
+
+@pytest.mark.parametrize("size", [32, 79, 80, 300])
+def test_each_key_of_one_revision_has_its_own_estimate(both: Both, size: int) -> None:
+    """XXH3 ignores the eight bytes after this prefix in keys of 17 to 240 bytes."""
+    a, b = ((bytes.fromhex("b8fe6c3923a44bbe") + name).ljust(size) for name in (b"a", b"b"))
+    compare(both, [["MULTI"], ["PFADD", a, 1], ["PFADD", b, 1, 2, 3], ["EXEC"]])
+    assert compare(both, [["PFCOUNT", key] for key in (a, a, b, b)])[1:3] == [b":1\r\n", b":3\r\n"]

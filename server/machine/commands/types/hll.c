@@ -307,19 +307,25 @@ static bool estimate(struct kv_slice string, uint64_t *ret_estimate)
 static bool recall(struct kv_machine *machine, struct stored *stored, uint64_t *ret_estimate)
 {
     const struct kv_record *record = stored->string.record;
-    const uint64_t key_hash = XXH3_64bits(record->bytes, kv_record_key_size(record));
-    struct kv_hll_memo *memo =
-        &machine->hll_memos[key_hash % (sizeof machine->hll_memos / sizeof *memo)];
+    const struct kv_slice key = kv_record_key(record);
+    const size_t n_memos = sizeof machine->hll_memos / sizeof machine->hll_memos[0];
+    struct kv_hll_memo *memo = &machine->hll_memos[XXH3_64bits(key.data, key.size) % n_memos];
 
-    if (memo->key_hash != key_hash || memo->mod_revision != record->mod_revision) {
-        if (!estimate(load(machine, stored), ret_estimate)) {
-            return false;
-        }
-        /* A trial that gives up has not loaded all pages. */
-        *memo = (struct kv_hll_memo){
-            key_hash, machine->store.gave_up ? 0 : record->mod_revision, *ret_estimate};
+    if (memo->mod_revision == record->mod_revision &&
+        kv_slice_equal(key, kv_slice_of(memo->key, memo->key_size))) {
+        *ret_estimate = memo->estimate;
+        return true;
     }
-    *ret_estimate = memo->estimate;
+    if (!estimate(load(machine, stored), ret_estimate)) {
+        return false;
+    }
+    /* A trial that gives up has not loaded all pages. */
+    if (!machine->store.gave_up && key.size <= sizeof memo->key) {
+        memcpy(memo->key, key.data, key.size);
+        memo->key_size = (uint8_t)key.size;
+        memo->mod_revision = record->mod_revision;
+        memo->estimate = *ret_estimate;
+    }
     return true;
 }
 
