@@ -101,11 +101,11 @@ size_t kv_redis_monitor_format(const struct kv_redis_call *call,
 }
 
 /* Each monitor has a copy of the lines, and all copies grow in the same turn. So more than two
- * monitors share one bound. It is lower while memory is short: each copy is too small to be closed
- * for memory, so the node would close other clients. */
+ * monitors share one bound. It is lower while the node has to close connections for memory.
+ * Each copy is small, so the node would otherwise close other clients. */
 static bool may_have(const struct kv_redis_host *host, size_t bytes)
 {
-    const uint64_t most = kv_budget_pressure() >= KV_BUDGET_SHORT
+    const uint64_t most = kv_budget_pressure() >= KV_BUDGET_EXCEEDED
                               ? kv_min_u64(KV_REDIS_MONITOR_BYTES_MAX, kv_budget_few_bytes())
                               : KV_REDIS_MONITOR_BYTES_MAX;
 
@@ -118,12 +118,11 @@ void kv_redis_monitor_send(struct kv_redis_host *host, struct kv_slice lines)
 
     host->lock(host->arg);
     for (struct kv_redis_client *client = host->monitors; client; client = client->next_monitor) {
-        uint8_t *place = client->is_killed || !may_have(host, client->monitored.size)
-                             ? NULL
-                             : kv_budget_reserve(&client->monitored, lines.size);
+        uint8_t *place =
+            client->is_killed ? NULL : kv_budget_reserve(&client->monitored, lines.size);
 
         wakes = wakes || client->monitored.size == 0;
-        if (place) {
+        if (place && may_have(host, client->monitored.size)) {
             memcpy(place, lines.data, lines.size);
             client->monitored.size += lines.size;
         } else {
