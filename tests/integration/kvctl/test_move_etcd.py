@@ -168,6 +168,9 @@ def test_keys_of_a_kvd_are_copied_whole_or_refused(empty, new, move, tmp_path_fa
             process.wait_lines(1)
             source.kvctl("expire", "s", "1h")
             wait_until(lambda: pairs() == {b"n": b"1"}, "the copy without a TTL is deleted")
+            # The import is killed next. Its journal has the deletion once a later round begins.
+            source.kvctl("incr", "n")
+            wait_until(lambda: pairs() == {b"n": b"2"}, "the next change follows")
 
         assert f"kvctl -e {source.endpoints()} export --lines | kvctl -e 127.0.0.1:" in errors
         move("--lines", "-", stdin=ctl(source.endpoints(), "export", "--lines")[1].encode())
