@@ -135,19 +135,21 @@ struct kv_net_answers *kv_net_answers_get(struct kv_net_thread *thread)
     answers = calloc(1, sizeof *answers);
     KV_ASSERT(answers);
     kv_buf_init(&answers->bytes, SIZE_MAX / 2);
+    kv_buf_init(&answers->rendered, SIZE_MAX / 2);
     return answers;
 }
 
 void kv_net_answers_free(struct kv_net_answers *answers)
 {
     kv_buf_deinit(&answers->bytes);
+    kv_buf_deinit(&answers->rendered);
     free(answers->answers);
     free(answers);
 }
 
 void kv_net_answers_recycle(struct kv_net_thread *thread, struct kv_net_answers *answers)
 {
-    bool is_small = answers->bytes.capacity <= KV_NET_SPARE_BYTES &&
+    bool is_small = answers->bytes.capacity + answers->rendered.capacity <= KV_NET_SPARE_BYTES &&
                     answers->capacity * sizeof *answers->answers <= KV_NET_SPARE_BYTES;
 
     kv_buf_clear(&answers->bytes);

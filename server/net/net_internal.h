@@ -108,9 +108,11 @@ struct kv_net_answer {
     uint8_t code;
     bool final;
     bool is_counted; /* in the connection's room */
+    bool is_packed;  /* a Reply of another node, which the thread renders */
 };
 struct kv_net_answers {
-    struct kv_buf bytes; /* small ones, one after the other */
+    struct kv_buf bytes;    /* small ones, one after the other */
+    struct kv_buf rendered; /* thread: what it has made of the last packed one */
     struct kv_net_answer *answers;
     size_t n_answers;
     size_t n_taken; /* by the thread */

@@ -54,6 +54,9 @@ struct kv_protocol {
     bool buffers_input;
     /* A connection may have most of the node's subscriptions: its clients open no second one. */
     bool has_many_subscriptions;
+    /* Its `reply_packed` does more than copy, so short replies get it on the connection's thread.
+     */
+    bool renders_packed;
 
     /* --- on the connection's thread --- */
     /* A client has come, or its first bytes have chosen this protocol: fills its struct, which is

@@ -146,11 +146,16 @@ static struct kv_net_room *room_of(const struct kv_op *op)
     return (struct kv_net_room *)op->listener;
 }
 
+static bool counts_in_room(const struct kv_net_request *request)
+{
+    return request->is_subscription || request->op.is_paced;
+}
+
 /* Counts an answer of `size` bytes. Returns its place, whose other fields are zero. */
 static KV_INLINE struct kv_net_answer *add_answer(struct kv_net_request *request, size_t size)
 {
     struct kv_net_answers *answers = filling(request->batch->thread);
-    const bool is_counted = request->is_subscription || request->op.is_paced;
+    const bool is_counted = counts_in_room(request);
     struct kv_net_answer *added;
 
     /* Bounded by what is admitted; without memory for an answer the node cannot go on. */
@@ -179,6 +184,7 @@ struct making {
     struct kv_buf *to;          /* where the protocol appends it */
     size_t offset;
     int64_t revision; /* that the answer tells; 0: not known */
+    bool is_packed;
 };
 
 /* size: about what it takes; there is room for so much. */
@@ -226,6 +232,7 @@ static KV_INLINE size_t end_answer(const struct making *making,
     answer->offset = making->offset;
     answer->revision = making->revision;
     answer->code = (uint8_t)code;
+    answer->is_packed = making->is_packed;
     answer->final = final;
     request->core_done = final;
     if (request->op.tracking && code != KV__CODE__PERMISSION && code != KV__CODE__UNAUTHENTICATED &&
@@ -351,10 +358,14 @@ void kv_server_on_reply_packed(void *arg, struct kv_op *op, struct kv_slice repl
     }
     making = begin_answer(request, reply.size);
     making.revision = revision;
+    /* An answer whose size the core charges to the budget or to a room must have its last form. */
+    making.is_packed =
+        request->protocol->renders_packed && !making.large && !counts_in_room(request);
     end_answer(&making,
                kv_reply_packed_code(reply),
                true,
-               request->protocol->reply_packed(request, reply, making.to));
+               making.is_packed ? kv_net_copy_reply(request, reply, making.to)
+                                : request->protocol->reply_packed(request, reply, making.to));
 }
 
 void kv_net_answer_with(struct kv_net_request *request,

@@ -120,18 +120,37 @@ static struct kv_slice bytes_of(const struct kv_net_answers *answers,
                           : kv_slice_of(bytes->data + answer->offset, answer->size);
 }
 
+/* Gives the answer its rendered size. The result is valid until the next call. */
+static KV_APART struct kv_slice render_packed(struct kv_net_answers *answers,
+                                              struct kv_net_answer *answer)
+{
+    const struct kv_net_request *request = answer->request;
+    struct kv_buf *to = &answers->rendered;
+
+    kv_buf_clear(to);
+    if (!kv_buf_reserve(to, answer->size) ||
+        request->protocol->reply_packed(request, bytes_of(answers, answer), to) != 0) {
+        kv_out_of_memory("an answer to a client");
+    }
+    answer->size = to->size;
+    request->conn->thread->taken_bytes += to->size;
+    return kv_buf_slice(to);
+}
+
 static void take_answer(struct kv_net_thread *thread,
-                        const struct kv_net_answers *answers,
+                        struct kv_net_answers *answers,
                         struct kv_net_answer *answer,
                         uint64_t now_ns)
 {
     struct kv_net_request *request = answer->request;
     struct kv_conn *conn = request->conn;
+    const struct kv_slice bytes =
+        answer->is_packed ? render_packed(answers, answer) : bytes_of(answers, answer);
 
     if (request->usage.is_followed) {
         kv_usage_answer(answer);
     }
-    request->protocol->answer(conn, answer, bytes_of(answers, answer));
+    request->protocol->answer(conn, answer, bytes);
     if (answer->is_counted) {
         kv_conn_count_stream(conn, answer->size);
     }

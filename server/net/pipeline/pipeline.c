@@ -6,6 +6,7 @@
 #include "common/math/min_max.h"
 #include "proto/gates.h"
 #include "proto/pack.h"
+#include "proto/unpack.h"
 #include "server/machine/state/retention.h"
 #include "server/net/pipeline/pipeline_sessions.h"
 
@@ -758,13 +759,14 @@ int kv_pipeline_render_packed(const struct kv_net_request *request,
                               struct kv_slice packed,
                               struct kv_buf *to)
 {
-    Kv__Reply *reply = kv__reply__unpack(NULL, packed.size, packed.data);
+    struct kv_arena arena;
+    const Kv__Reply *reply;
     int status;
 
-    if (!reply) {
-        return KV_NO_MEMORY;
-    }
-    status = request->protocol->reply(request, reply, packed.size, to);
-    kv__reply__free_unpacked(reply, NULL);
+    /* The size of the reply bounds it. */
+    kv_arena_init(&arena, SIZE_MAX / 2);
+    reply = kv_proto_unpack_in(&arena, &kv__reply__descriptor, packed);
+    status = reply ? request->protocol->reply(request, reply, packed.size, to) : KV_NO_MEMORY;
+    kv_arena_deinit(&arena);
     return status;
 }

@@ -76,7 +76,7 @@ struct kv_pipeline_ops {
     .greeting_name = "command", .message_name = "command",                           \
     .unread_bytes_max = KV_CONNECTION_OUT_BYTES_MAX, .is_patient = true,             \
     .waits_for_permits = true, .checks_login = true, .goodbye = kv_pipeline_goodbye, \
-    .buffers_input = true, .reply_packed = kv_pipeline_render_packed
+    .buffers_input = true, .renders_packed = true, .reply_packed = kv_pipeline_render_packed
 void kv_pipeline_open(struct kv_conn *conn,
                       struct kv_pipeline *pipeline,
                       const struct kv_pipeline_ops *ops);

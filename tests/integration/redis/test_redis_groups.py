@@ -94,3 +94,18 @@ def test_a_pop_of_the_pipeline_does_not_pass_a_waiting_one(cluster: Cluster) -> 
         answers = ask(client, "SET k 1", "GET k", "RPUSH jobs a", "GET k", "LPOP jobs")
         assert answers == [b"OK", b"1", 1, b"1", None]
         assert decode(worker.read()) == [b"jobs", b"a"]
+
+
+def test_forwarded_answers_of_all_sizes_keep_their_order(cluster: Cluster) -> None:
+    """A reply's size decides where a follower renders it: below 16 KiB, below 64 KiB, or above."""
+    sizes = [1, 100_000, 2, *range(16_300, 16_400, 10), 3, 60_000, 4]
+    values = [chr(ord("a") + i) * size for i, size in enumerate(sizes)]
+    with cluster.followers()[0].redis() as client:
+        former = None
+        lines, expected = [], []
+        for value in values:
+            # The reply for EXEC is short, whatever the size of its answer.
+            lines += [f"GETSET k {value}", "MULTI", "DEL none", f"ECHO {value}", "EXEC"]
+            expected += [former, b"OK", b"QUEUED", b"QUEUED", [0, value.encode()]]
+            former = value.encode()
+        assert ask(client, *lines) == expected
