@@ -8,7 +8,7 @@ import time
 import recorder
 from chance import seed_of
 from history import Read, Register, Write, violations
-from kvcluster import LONG, kv, select_pause, wait_for_count
+from kvcluster import LONG, kv, select_pause, wait_for_count, wait_until
 from recorder import RecordingClient
 
 SEED = seed_of("KV_FAULT_SEED")
@@ -142,6 +142,9 @@ class Load:
         self.workers += [MixedWorker(cluster, self.registers, self.operations) for _ in range(3)]
         for worker in self.workers:
             worker.start()
+        # The first fault must find each key written.
+        for register in self.registers:
+            wait_until(lambda: any(w.acknowledged for w in register.writes), "the load has begun")
 
     def acknowledged(self):
         return sum(w.acknowledged for register in self.registers for w in register.writes)
