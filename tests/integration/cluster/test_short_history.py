@@ -109,6 +109,7 @@ def test_exports_and_watches_of_redis_keys_pass_beside_churn(node, tmp_path):
             say(redis, "SET user/watched 1")
             # More than the budget and more than a second pass before the reader goes on.
             began = node.ask_status()
+            churn(node)
             wait_until(lambda: (now := node.ask_status()).history_bytes > 2 * BUDGET
                        and now.cluster_time_ms > began.cluster_time_ms + 1500
                        or now.oldest_revision > revision, "the hold is needed")
