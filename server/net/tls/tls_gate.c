@@ -260,7 +260,10 @@ void kv_gate_enter(struct kv_conn *conn, bool is_one_too_many)
     kv_socket_address_text((const struct sockaddr *)&address, conn->address);
     conn->is_outside = !kv_open_to_admits(security->open_to, (const struct sockaddr *)&address);
     conn->tls.is_one_too_many = is_one_too_many;
-    if (security->tls == KV_TLS_OFF && is_one_too_many) {
+    if (conn->is_outside && address.ss_family == AF_UNSPEC) {
+        /* Nobody would read a refusal, and the log would name a wrong reason. */
+        kv_conn_close(conn);
+    } else if (security->tls == KV_TLS_OFF && is_one_too_many) {
         choose(conn);
     } else if (conn->is_outside || is_one_too_many || lacks_tls(conn) ||
                (security->tls == KV_TLS_ALLOW && !conn->greeted)) {

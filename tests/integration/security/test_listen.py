@@ -1,7 +1,10 @@
 """Where kvd listens, by what its options say."""
 
+import os
 import re
+import signal
 import socket
+import struct
 import subprocess
 
 import pytest
@@ -45,6 +48,21 @@ def test_a_listener_takes_the_addresses_that_it_names(tmp_path, address, hosts):
                 assert answers(host, int(port)), (host, port)
             assert subprocess.run([KVCTL, "-e", f"[{host}]:{server.client_port}" if ":" in host else
                                    f"localhost:{server.client_port}", "count"]).returncode == 0
+
+
+def test_a_client_that_resets_before_the_accept_is_not_logged_as_outside(tmp_path):
+    with Kvd(tmp_path, "--net-threads=1", "--redis-listen=127.0.0.1:0") as server:
+        server.wait_serving()
+        server.process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, server.process.pid, os.WSTOPPED)
+        with socket.create_connection(("127.0.0.1", server.redis_port)) as connection:
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            connection.sendall(b"*1\r\n$4\r\nPING\r\n")
+        server.process.send_signal(signal.SIGCONT)
+        server.wait_serving()
+        server.process.terminate()
+        assert server.process.wait() == 0
+    assert "outside of open-to" not in (tmp_path / "log").read_text()
 
 
 def test_each_address_of_clients_speaks_the_protocols_that_are_named(tmp_path):
