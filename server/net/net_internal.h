@@ -129,6 +129,7 @@ struct kv_net_room {
      * large replies that wait for that one. */
     _Atomic uint64_t next_id;
     _Atomic uint64_t held_bytes;
+    unsigned n_renderings;        /* core: its replies in the queue of render.h */
     bool gets_much;               /* core: its last reply was a large one */
     atomic_bool is_awaited;       /* the core has more and waits for room */
     atomic_bool is_reply_awaited; /* so that its requests wait */

@@ -423,9 +423,11 @@ size_t kv_server_on_stream_shared(void *arg, struct kv_op *op, struct kv_shared 
     const size_t size = kv_stream_id_pack(request->id, id) + item->size;
     struct kv_net_answer *answer = add_answer(request, size);
 
-    (void)arg;
     answer->shared = kv_shared_hold(item);
     answer->cause = (const struct kv_net_request *)op->listener->cause;
+    if (!answer->cause && request->conn->room->n_renderings > 0) {
+        answer->cause = kv_render_find_cause(arg, request->conn);
+    }
     return size;
 }
 

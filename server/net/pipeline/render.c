@@ -4,6 +4,7 @@
 #include "common/fiber.h"
 #include "proto/pack.h"
 #include "proto/unpack.h"
+#include "server/machine/state/changes.h"
 #include "server/net/net_internal.h"
 
 #include <stdlib.h>
@@ -71,6 +72,7 @@ add(struct kv_server *server, struct kv_net_request *request, size_t size, int64
     kv_buf_init(&rendering->answer, KV_NET_ANSWER_BYTES_MAX);
     *(renderer->first ? &renderer->last->next : &renderer->first) = rendering;
     renderer->last = rendering;
+    request->conn->room->n_renderings++;
     kv_budget_charge(KV_BUDGET_REPLIES, (int64_t)size);
     return rendering->packed;
 }
@@ -80,6 +82,7 @@ static void answer_first(struct kv_server *server)
     struct kv_rendering *rendering = server->renderer.first;
 
     server->renderer.first = rendering->next;
+    rendering->request->conn->room->n_renderings--;
     kv_budget_charge(KV_BUDGET_REPLIES, -(int64_t)rendering->size);
     kv_net_answer_with(rendering->request,
                        KV__CODE__OK,
@@ -114,6 +117,23 @@ bool kv_render_packed_later(struct kv_server *server,
         memcpy(packed, reply.data, reply.size);
     }
     return packed != NULL;
+}
+
+const struct kv_net_request *kv_render_find_cause(const struct kv_server *server,
+                                                  const struct kv_conn *conn)
+{
+    const Kv__SessionStamp *running = kv_machine_answering(kv_node_machine(server->node));
+
+    for (const struct kv_rendering *each = server->renderer.first; running && each;
+         each = each->next) {
+        const Kv__SessionStamp *stamp = each->request->op.request->session;
+
+        if (each->request->conn == conn && stamp && stamp->session_id == running->session_id &&
+            stamp->sequence == running->sequence) {
+            return each->request;
+        }
+    }
+    return NULL;
 }
 
 void kv_render_turn(struct kv_server *server)

@@ -6,6 +6,7 @@
 
 #include "server/node/node.h"
 
+struct kv_conn;
 struct kv_net_request;
 struct kv_server;
 
@@ -32,6 +33,10 @@ bool kv_render_packed_later(struct kv_server *server,
                             struct kv_net_request *request,
                             struct kv_slice reply,
                             int64_t revision) KV_MUST_CHECK;
+/* T16: a follower may apply a write while the leader's reply to it waits here. Returns the
+ * connection's request if the machine applies such a write now, or NULL. */
+const struct kv_net_request *kv_render_find_cause(const struct kv_server *server,
+                                                  const struct kv_conn *conn);
 /* Renders for one slice, or all that is left if the server stops. */
 void kv_render_turn(struct kv_server *server);
 /* Gives the requests that are left a last answer without their result, and frees the fiber. */

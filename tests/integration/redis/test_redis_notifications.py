@@ -238,6 +238,17 @@ def test_an_own_push_follows_the_reply(cluster, connect, role):
         assert [decode(client.read()), client.read()] == [b"job", invalid("done")]
 
 
+@pytest.mark.parametrize("role", ["leader", "follower"])
+def test_an_own_push_follows_a_reply_that_is_rendered_in_slices(cluster, connect, role):
+    node = cluster.leader() if role == "leader" else cluster.followers()[0]
+    value = "v" * 100_000
+    client = connect(node, "HELLO 3", f"SET a {value}", "CLIENT TRACKING ON")
+    for _ in range(20):
+        say(client, "EXISTS a")
+        assert decode(say(client, f"SET a {value} GET")) == value.encode()
+        assert client.read() == invalid("a")
+
+
 def test_a_foreign_invalidation_precedes_the_reply_to_a_later_write(cluster, connect):
     other = connect(cluster.leader(), "FLUSHALL")
     client = connect(cluster.leader(), "HELLO 3", "CLIENT TRACKING ON")
