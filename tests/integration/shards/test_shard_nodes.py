@@ -1,6 +1,7 @@
 """A node on its way to being a shard: the option `sharded`, the trial, and copies of users."""
 
 import contextlib
+import time
 
 import pytest
 
@@ -116,9 +117,11 @@ def test_the_audit_log_has_each_change_and_counts_hints_and_pieces(tmp_path):
     audit = tmp_path / "audit.log"
     with Shards(tmp_path, serving=1, options=[f"--audit-log={audit}"]) as shards:
         move = shards.begin_move([slot_of("a")], 2)
+        began = time.monotonic()
         for _ in range(20):
             shards.tell()
             move.copy()
+        took_s = time.monotonic() - began
         move.finish()
         for shard in shards.values():
             shard.leader().terminate()
@@ -126,5 +129,6 @@ def test_the_audit_log_has_each_change_and_counts_hints_and_pieces(tmp_path):
     for words in ['shard=1 change=init home="home/"', "mode=SHARDS_ON", "change=add number=2",
                   "step=begin slots=1", f"source=1 target=2 move={move.id.number} step=takeover"]:
         assert words in text
-    assert text.count("command=move_write") < 10
-    assert text.count("command=shard_set") - text.count("change=") < 20
+    # Each shard writes one line a second for equal events.
+    assert text.count("command=move_write") < 10 + took_s
+    assert text.count("command=shard_set") - text.count("change=") < 20 + 2 * took_s
