@@ -64,19 +64,20 @@ static struct kv_shard_table *table_of(const Kv__ShardState *state)
     return table;
 }
 
-static uint32_t to_repair(struct kv_slice packed)
+static const struct kv_shard_table *unpack_table(struct kv_slice packed)
 {
     Kv__ShardState *state =
         kv__shard_state__unpack(&kv_machine_allocator, packed.size, packed.data);
-    const struct kv_shard_table *table = state ? table_of(state) : NULL;
-    const uint32_t number = kv_shard_table_to_repair(table);
+    struct kv_shard_table *table = state ? table_of(state) : NULL;
 
-    kv_shard_table_release(table);
+    if (table) {
+        kv_shard_table_seal(table);
+    }
     kv__shard_state__free_unpacked(state, &kv_machine_allocator);
-    return number;
+    return table;
 }
 
-uint32_t kv_shards_item_to_repair(struct kv_slice items)
+const struct kv_shard_table *kv_shards_item_table(struct kv_slice items)
 {
     while (items.size >= KV_ITEM_HEAD_BYTES && items.data[0] <= KV_ITEM_SHARD) {
         const size_t value_at = KV_ITEM_HEAD_BYTES + (size_t)kv_get_u16(items.data + 2);
@@ -86,11 +87,20 @@ uint32_t kv_shards_item_to_repair(struct kv_slice items)
             break;
         }
         if (items.data[0] == KV_ITEM_SHARD) {
-            return to_repair(kv_slice_of(items.data + value_at, size - value_at));
+            return unpack_table(kv_slice_of(items.data + value_at, size - value_at));
         }
         items = kv_slice_after(items, size);
     }
-    return 0;
+    return NULL;
+}
+
+uint32_t kv_shards_item_to_repair(struct kv_slice items)
+{
+    const struct kv_shard_table *table = kv_shards_item_table(items);
+    const uint32_t number = kv_shard_table_to_repair(table);
+
+    kv_shard_table_release(table);
+    return number;
 }
 
 /* The records follow, and are counted as they come. */
