@@ -34,7 +34,8 @@ bool kv_redis_read_address(const char *address, struct kv_redis_node *node)
     return true;
 }
 
-/* Each member takes every command. So without a leader any reachable one is the master. */
+/* Each member takes every command. So without a leader any reachable one is the master. In a failed
+ * shard the last leader stays it. */
 static void add_members(const Kv__Shard *listed, struct kv_redis_shard *shard)
 {
     struct kv_redis_node *master = &shard->nodes[0];
@@ -48,7 +49,8 @@ static void add_members(const Kv__Shard *listed, struct kv_redis_shard *shard)
             continue;
         }
         shard->nodes[shard->n_nodes] = node;
-        if (node.is_connected && (node.id == listed->leader_id || !master->is_connected)) {
+        if (node.is_connected == master->is_connected ? node.id == listed->leader_id
+                                                      : node.is_connected) {
             shard->nodes[shard->n_nodes] = *master;
             *master = node;
         }
