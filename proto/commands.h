@@ -39,6 +39,7 @@ enum kv_command_flags {
  * OWN              what the function needs_NAME in needs.c says
  * LOGIN            a login; the command itself looks at the owners of sessions and leases
  * OPERATE, ROOT    a role with `operate`; the role root
+ * LINK             the login of a node of a linked shard
  * NOTHING          not even a login: the login itself, and commands that no node takes from a
  * client
  */
@@ -231,7 +232,11 @@ enum kv_command_flags {
     X(shard_report, SHARD_REPORT, NODE, KV_REPEATABLE, ROOT)                         \
     X(move_step, MOVE_STEP, WRITE, KV_REPEATABLE, ROOT)                              \
     X(move_read, MOVE_READ, READ, 0, ROOT)                                           \
-    X(move_write, MOVE_WRITE, WRITE, KV_REPEATABLE | KV_GROWS, ROOT)
+    X(move_write, MOVE_WRITE, WRITE, KV_REPEATABLE | KV_GROWS, ROOT)                 \
+    X(link_publish, LINK_PUBLISH, WRITE, KV_GROWS, LINK)                             \
+    X(link_read, LINK_READ, NODE, KV_REPEATABLE, LINK)                               \
+    X(link_hello, LINK_HELLO, NODE, KV_REPEATABLE, LINK)                             \
+    X(link_report, LINK_REPORT, NODE, KV_REPEATABLE, LOGIN)
 
 /* What kind of command a request is: where it must go. */
 enum kv_command_class {

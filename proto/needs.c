@@ -451,6 +451,7 @@ static void needs_shard_get(struct walk *walk, const Kv__Request *request)
 #define RULE_LOGIN(name) need_kind(walk, KV_NEED_LOGIN)
 #define RULE_OPERATE(name) need_kind(walk, KV_NEED_OPERATE)
 #define RULE_ROOT(name) need_kind(walk, KV_NEED_ROOT)
+#define RULE_LINK(name) need_kind(walk, KV_NEED_ROOT)
 #define RULE_NOTHING(name) (void)0
 
 static void walk_request(struct walk *walk, const Kv__Request *request)
@@ -479,7 +480,17 @@ int kv_command_needs(const Kv__Request *request, kv_need_fn fn, void *arg)
 
 bool kv_command_needs_login(const Kv__Request *request)
 {
-    enum { IS_NOTHING, IS_READS, IS_WRITES, IS_BOTH, IS_OWN, IS_LOGIN, IS_OPERATE, IS_ROOT };
+    enum {
+        IS_NOTHING,
+        IS_READS,
+        IS_WRITES,
+        IS_BOTH,
+        IS_OWN,
+        IS_LOGIN,
+        IS_OPERATE,
+        IS_ROOT,
+        IS_LINK
+    };
     static const bool needs_nothing[] = {
 #define ROW(name, tag, effect, flags, rule) [KV__REQUEST__COMMAND_##tag] = IS_##rule == IS_NOTHING,
         KV_COMMAND_MAP(ROW)

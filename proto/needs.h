@@ -8,6 +8,7 @@
 
 /* Request.identity. Higher numbers stand for users. */
 enum { KV_IDENTITY_NOBODY = 0, KV_IDENTITY_ADMINISTRATOR = 1 };
+#define KV_IDENTITY_LINK UINT64_MAX /* a node of a linked shard */
 
 enum kv_right { KV_RIGHT_READ = 1, KV_RIGHT_WRITE = 2 };
 
@@ -39,6 +40,8 @@ typedef int (*kv_need_fn)(void *arg, const struct kv_need *need);
 int kv_command_needs(const Kv__Request *request, kv_need_fn fn, void *arg);
 /* False only for the rule NOTHING. */
 bool kv_command_needs_login(const Kv__Request *request);
+/* True for the rule LINK. */
+bool kv_command_needs_link(const Kv__Request *request);
 
 /* The need of a subscription. A pattern needs all topics with its literal prefix. */
 struct kv_need kv_need_of_topic(struct kv_slice topic, bool is_pattern);

@@ -68,14 +68,19 @@ static bool begins_with(struct kv_slice name, const char *prefix)
     return name.size >= strlen(prefix) && memcmp(name.data, prefix, strlen(prefix)) == 0;
 }
 
+bool kv_channel_is_local(struct kv_slice name)
+{
+    return begins_with(name, "__keyspace@") || begins_with(name, "__keyevent@") ||
+           kv_slice_equal(name, kv_slice_str("__redis__:invalidate")) ||
+           kv_slice_equal(name, kv_slice_str("+switch-master"));
+}
+
 static struct kv_route route_topic(const struct kv_homes *homes, const struct kv_need *need)
 {
     const struct kv_slice name = need->name;
     unsigned slot;
 
-    if (begins_with(name, "__keyspace@") || begins_with(name, "__keyevent@") ||
-        kv_slice_equal(name, kv_slice_str("__redis__:invalidate")) ||
-        kv_slice_equal(name, kv_slice_str("+switch-master"))) {
+    if (kv_channel_is_local(name)) {
         return (struct kv_route){0};
     }
     if (need->kind == KV_NEED_TOPIC) {
@@ -125,6 +130,7 @@ struct fold {
     const struct kv_homes *homes;
     bool may_list;
     struct kv_route route;
+    struct kv_route *of_message; /* not NULL: takes the first plain message, and `route` none */
 };
 
 void kv_route_join(struct kv_route *route, struct kv_route next)
@@ -202,6 +208,12 @@ static void fold_request(struct fold *fold, const Kv__Request *request, unsigned
         break;
     case KV__REQUEST__COMMAND_PUBLISH:
         name = kv_slice_of_proto(request->publish->topic);
+        if (fold->of_message && kv_message_is_plain(request->publish)) {
+            if (fold->of_message->kind == KV_ROUTE_ANY) {
+                *fold->of_message = kv_operation_slot(fold->homes, request);
+            }
+            return;
+        }
         if (!request->publish->transient && !kv_homes_have(fold->homes, name)) {
             kv_route_join(&fold->route, spread_by(KV_SPREAD_TOPIC, name));
         }
@@ -219,6 +231,15 @@ struct kv_route kv_command_slot(const struct kv_homes *homes, const Kv__Request 
 
     fold_request(&fold, request, 0);
     return fold.route;
+}
+
+struct kv_route kv_linked_txn_slot(const struct kv_homes *homes, const Kv__Request *request)
+{
+    struct kv_route of_message = {0};
+    struct fold fold = {.homes = homes, .of_message = &of_message};
+
+    fold_request(&fold, request, 0);
+    return fold.route.kind == KV_ROUTE_ANY ? of_message : fold.route;
 }
 
 struct kv_route kv_operation_slot(const struct kv_homes *homes, const Kv__Request *request)

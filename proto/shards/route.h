@@ -38,9 +38,14 @@ struct kv_route {
 struct kv_route kv_command_slot(const struct kv_homes *homes, const Kv__Request *request);
 /* The same within a transaction or script, where no range can list slots. */
 struct kv_route kv_operation_slot(const struct kv_homes *homes, const Kv__Request *request);
-/* The same for one need. kv_need_of_topic() gives that of a channel or pattern. The channels of
- * keyspace notifications, client tracking and Sentinel are KV_ROUTE_ANY: each shard has its own. */
+/* The same for a transaction on linked shards. Its first plain message gives the slot, if nothing
+ * else has one. */
+struct kv_route kv_linked_txn_slot(const struct kv_homes *homes, const Kv__Request *request);
+/* The same for one need. kv_need_of_topic() gives that of a channel or pattern. */
 struct kv_route kv_need_slot(const struct kv_homes *homes, const struct kv_need *need);
+/* Tells whether each shard has its own channel of this name, which is KV_ROUTE_ANY. Such are the
+ * channels of keyspace notifications, client tracking and Sentinel. */
+bool kv_channel_is_local(struct kv_slice name);
 /* Adds the route of a further name. Start with zero. */
 void kv_route_join(struct kv_route *route, struct kv_route next);
 
@@ -48,6 +53,12 @@ void kv_route_join(struct kv_route *route, struct kv_route next);
 bool kv_prefix_slot(const struct kv_homes *homes, struct kv_slice prefix, unsigned *ret_slot);
 /* The same for all keys between the bounds of a range. */
 bool kv_range_slot(const struct kv_homes *homes, const Kv__KeyRange *range, unsigned *ret_slot);
+
+/* Tells whether it is a PUBLISH of Redis. */
+static inline bool kv_message_is_plain(const Kv__Publish *message)
+{
+    return message->transient && !message->sharded;
+}
 
 static inline bool kv_range_lists_slots(const Kv__KeyRange *range)
 {

@@ -24,6 +24,7 @@
 #include <stdatomic.h>
 
 struct Kv__Vitals;
+struct kv_link_call;
 struct kv_node;
 struct kv_shard_table;
 
@@ -98,8 +99,9 @@ struct kv_op {
     bool is_one_of_many; /* part of a long pipeline: it may not use the queue's reserve */
     bool is_home_only;   /* as in struct kv_api */
     /* For clients of redis (push.h). */
-    uint8_t listens;                 /* of a Subscribe: enum kv_listening */
-    bool may_skip_log;               /* of a transient Publish: its client needs no revision */
+    uint8_t listens;   /* of a Subscribe: enum kv_listening */
+    bool may_skip_log; /* of a transient Publish: its client needs no revision */
+    bool is_relayed;   /* of a plain Publish without a stamp: a link takes it to its shard */
     struct kv_op_tracking *tracking; /* NULL: its listener has no client tracking */
     /* Not NULL: a question to the peers, whose command is not run. The reply has their answers that
      * are not empty, as the elements of `key_random`; `more` tells that one is missing. */
@@ -107,7 +109,7 @@ struct kv_op {
     /* the node's own */
     struct kv_op *next;
     struct kv_op *prev;
-    struct kv_dlink in_listener; /* in `unread` or `noops` */
+    struct kv_dlink in_listener; /* in `unread` or `noops`, or in a lane of the relay */
     uint8_t state;
     bool is_noop; /* a write that is answered as a read (node_noop.c) */
     /* By the submitter, of a write with a session's stamp: the node sends it again when the leader
@@ -183,6 +185,9 @@ struct kv_node_ops {
                    uint64_t uptime_ms);
     /* Appends the answer to a peer's question. KV_TOO_LARGE, KV_NO_MEMORY. NULL: it is empty. */
     int (*question)(void *arg, struct kv_slice question, struct kv_buf *answer);
+    /* Sends a call to another shard, and returns it later by kv_node_link_return() (shards/link.h).
+     * KV_CLOSED, KV_IO: it is not taken. NULL: the node has no links. */
+    int (*link_call)(void *arg, struct kv_link_call *call);
 };
 
 struct kv_node_member {
@@ -336,8 +341,11 @@ struct kv_shard_status {
     uint32_t number;
     uint64_t keys, hidden_keys; /* of the slots that are served, and of the others */
     uint64_t move_keys;         /* of the slots that move */
+    uint64_t move_lag, move_write_rate;
     int64_t controller_age_ms;
-    uint64_t held; /* requests, ever */
+    uint64_t held;               /* requests, ever */
+    uint64_t relayed, feed_gaps; /* messages sent over links; gaps in those received; ever */
+    uint64_t broken_links;       /* shards that did not answer the last hello */
 };
 
 struct kv_node_status {

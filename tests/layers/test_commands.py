@@ -26,6 +26,7 @@ OF_LIBKV = {
 OF_REDIS = {"database_swap", "subscribers"}
 # The router, the mover and `kvctl shard` send them: tests/integration/shards has their tests.
 OF_SHARDS = {"shard_get", "shard_set", "shard_report", "move_step", "move_read", "move_write"}
+OF_SHARDS |= {"link_publish", "link_read", "link_hello", "link_report"}
 # kvctl makes more than one request for them.
 SETTINGS = {"config_list", "config_get", "config_set"}
 # export and import send them: test_python_stream_keys.py has their tests.

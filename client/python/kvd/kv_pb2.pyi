@@ -1607,6 +1607,90 @@ class Limits(_message.Message):
     work_elements: int
     def __init__(self, key_bytes: _Optional[int] = ..., value_bytes: _Optional[int] = ..., request_bytes: _Optional[int] = ..., reply_bytes: _Optional[int] = ..., work_elements: _Optional[int] = ..., connection_requests: _Optional[int] = ...) -> None: ...
 
+class LinkHello(_message.Message):
+    __slots__ = ["challenge"]
+    CHALLENGE_FIELD_NUMBER: _ClassVar[int]
+    challenge: bytes
+    def __init__(self, challenge: _Optional[bytes] = ...) -> None: ...
+
+class LinkHelloResult(_message.Message):
+    __slots__ = ["is_replaced", "proof"]
+    IS_REPLACED_FIELD_NUMBER: _ClassVar[int]
+    PROOF_FIELD_NUMBER: _ClassVar[int]
+    is_replaced: bool
+    proof: bytes
+    def __init__(self, is_replaced: _Optional[bool] = ..., proof: _Optional[bytes] = ...) -> None: ...
+
+class LinkItem(_message.Message):
+    __slots__ = ["channel", "number", "payload", "revision", "source", "source_revision"]
+    CHANNEL_FIELD_NUMBER: _ClassVar[int]
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    PAYLOAD_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    SOURCE_FIELD_NUMBER: _ClassVar[int]
+    SOURCE_REVISION_FIELD_NUMBER: _ClassVar[int]
+    channel: bytes
+    number: int
+    payload: bytes
+    revision: int
+    source: int
+    source_revision: int
+    def __init__(self, revision: _Optional[int] = ..., number: _Optional[int] = ..., channel: _Optional[bytes] = ..., payload: _Optional[bytes] = ..., source: _Optional[int] = ..., source_revision: _Optional[int] = ...) -> None: ...
+
+class LinkPublish(_message.Message):
+    __slots__ = ["messages"]
+    MESSAGES_FIELD_NUMBER: _ClassVar[int]
+    messages: _containers.RepeatedCompositeFieldContainer[Publish]
+    def __init__(self, messages: _Optional[_Iterable[_Union[Publish, _Mapping]]] = ...) -> None: ...
+
+class LinkRead(_message.Message):
+    __slots__ = ["age_ms", "number", "revision"]
+    AGE_MS_FIELD_NUMBER: _ClassVar[int]
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    age_ms: int
+    number: int
+    revision: int
+    def __init__(self, revision: _Optional[int] = ..., number: _Optional[int] = ..., age_ms: _Optional[int] = ...) -> None: ...
+
+class LinkReadResult(_message.Message):
+    __slots__ = ["gap_slots", "handovers", "items", "more"]
+    GAP_SLOTS_FIELD_NUMBER: _ClassVar[int]
+    HANDOVERS_FIELD_NUMBER: _ClassVar[int]
+    ITEMS_FIELD_NUMBER: _ClassVar[int]
+    MORE_FIELD_NUMBER: _ClassVar[int]
+    gap_slots: bytes
+    handovers: int
+    items: _containers.RepeatedCompositeFieldContainer[LinkItem]
+    more: bool
+    def __init__(self, items: _Optional[_Iterable[_Union[LinkItem, _Mapping]]] = ..., more: _Optional[bool] = ..., gap_slots: _Optional[bytes] = ..., handovers: _Optional[int] = ...) -> None: ...
+
+class LinkRefusals(_message.Message):
+    __slots__ = ["refusals"]
+    REFUSALS_FIELD_NUMBER: _ClassVar[int]
+    refusals: _containers.RepeatedCompositeFieldContainer[Reply]
+    def __init__(self, refusals: _Optional[_Iterable[_Union[Reply, _Mapping]]] = ...) -> None: ...
+
+class LinkReport(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
+class LinkReportResult(_message.Message):
+    __slots__ = ["links"]
+    LINKS_FIELD_NUMBER: _ClassVar[int]
+    links: _containers.RepeatedCompositeFieldContainer[LinkState]
+    def __init__(self, links: _Optional[_Iterable[_Union[LinkState, _Mapping]]] = ...) -> None: ...
+
+class LinkState(_message.Message):
+    __slots__ = ["error", "is_reached", "shard"]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    IS_REACHED_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    error: str
+    is_reached: bool
+    shard: int
+    def __init__(self, shard: _Optional[int] = ..., is_reached: _Optional[bool] = ..., error: _Optional[str] = ...) -> None: ...
+
 class ListIndex(_message.Message):
     __slots__ = ["at_revision", "index", "key"]
     AT_REVISION_FIELD_NUMBER: _ClassVar[int]
@@ -1745,18 +1829,20 @@ class LogReadResult(_message.Message):
     def __init__(self, first_index: _Optional[int] = ..., entries: _Optional[_Iterable[_Union[LogEntry, _Mapping]]] = ...) -> None: ...
 
 class Login(_message.Message):
-    __slots__ = ["access_key", "admin_key", "password", "token", "user"]
+    __slots__ = ["access_key", "admin_key", "link", "password", "token", "user"]
     ACCESS_KEY_FIELD_NUMBER: _ClassVar[int]
     ADMIN_KEY_FIELD_NUMBER: _ClassVar[int]
+    LINK_FIELD_NUMBER: _ClassVar[int]
     PASSWORD_FIELD_NUMBER: _ClassVar[int]
     TOKEN_FIELD_NUMBER: _ClassVar[int]
     USER_FIELD_NUMBER: _ClassVar[int]
     access_key: bool
     admin_key: bytes
+    link: bytes
     password: bytes
     token: bytes
     user: str
-    def __init__(self, user: _Optional[str] = ..., password: _Optional[bytes] = ..., token: _Optional[bytes] = ..., admin_key: _Optional[bytes] = ..., access_key: _Optional[bool] = ...) -> None: ...
+    def __init__(self, user: _Optional[str] = ..., password: _Optional[bytes] = ..., token: _Optional[bytes] = ..., admin_key: _Optional[bytes] = ..., access_key: _Optional[bool] = ..., link: _Optional[bytes] = ...) -> None: ...
 
 class LoginResult(_message.Message):
     __slots__ = ["access_key_id", "secret_access_key", "token", "token_ttl_ms", "user"]
@@ -1853,16 +1939,18 @@ class MemoryPart(_message.Message):
     def __init__(self, name: _Optional[str] = ..., bytes: _Optional[int] = ...) -> None: ...
 
 class Move(_message.Message):
-    __slots__ = ["fenced", "id", "position", "slots"]
+    __slots__ = ["fenced", "id", "pace", "position", "slots"]
     FENCED_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
+    PACE_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     SLOTS_FIELD_NUMBER: _ClassVar[int]
     fenced: bool
     id: MoveId
+    pace: MovePace
     position: bytes
     slots: bytes
-    def __init__(self, id: _Optional[_Union[MoveId, _Mapping]] = ..., slots: _Optional[bytes] = ..., fenced: _Optional[bool] = ..., position: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[MoveId, _Mapping]] = ..., slots: _Optional[bytes] = ..., fenced: _Optional[bool] = ..., position: _Optional[bytes] = ..., pace: _Optional[_Union[MovePace, _Mapping]] = ...) -> None: ...
 
 class MoveId(_message.Message):
     __slots__ = ["number", "sharded_id", "source", "target"]
@@ -1876,21 +1964,35 @@ class MoveId(_message.Message):
     target: int
     def __init__(self, sharded_id: _Optional[int] = ..., source: _Optional[int] = ..., target: _Optional[int] = ..., number: _Optional[int] = ...) -> None: ...
 
+class MovePace(_message.Message):
+    __slots__ = ["lag", "write_rate"]
+    LAG_FIELD_NUMBER: _ClassVar[int]
+    WRITE_RATE_FIELD_NUMBER: _ClassVar[int]
+    lag: int
+    write_rate: int
+    def __init__(self, lag: _Optional[int] = ..., write_rate: _Optional[int] = ...) -> None: ...
+
 class MovePiece(_message.Message):
-    __slots__ = ["caught_up", "content", "is_final", "next_position", "position", "records"]
+    __slots__ = ["caught_up", "changes", "content", "is_final", "lag", "next_position", "position", "records", "scanned"]
     CAUGHT_UP_FIELD_NUMBER: _ClassVar[int]
+    CHANGES_FIELD_NUMBER: _ClassVar[int]
     CONTENT_FIELD_NUMBER: _ClassVar[int]
     IS_FINAL_FIELD_NUMBER: _ClassVar[int]
+    LAG_FIELD_NUMBER: _ClassVar[int]
     NEXT_POSITION_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     RECORDS_FIELD_NUMBER: _ClassVar[int]
+    SCANNED_FIELD_NUMBER: _ClassVar[int]
     caught_up: bool
+    changes: int
     content: bytes
     is_final: bool
+    lag: int
     next_position: bytes
     position: bytes
     records: int
-    def __init__(self, position: _Optional[bytes] = ..., next_position: _Optional[bytes] = ..., content: _Optional[bytes] = ..., records: _Optional[int] = ..., caught_up: _Optional[bool] = ..., is_final: _Optional[bool] = ...) -> None: ...
+    scanned: int
+    def __init__(self, position: _Optional[bytes] = ..., next_position: _Optional[bytes] = ..., content: _Optional[bytes] = ..., records: _Optional[int] = ..., caught_up: _Optional[bool] = ..., is_final: _Optional[bool] = ..., changes: _Optional[int] = ..., scanned: _Optional[int] = ..., lag: _Optional[int] = ...) -> None: ...
 
 class MoveRead(_message.Message):
     __slots__ = ["id", "position"]
@@ -1911,20 +2013,22 @@ class MoveRecord(_message.Message):
     def __init__(self, source: _Optional[int] = ..., number: _Optional[int] = ..., outcome: _Optional[_Union[MoveOutcome, str]] = ...) -> None: ...
 
 class MoveStep(_message.Message):
-    __slots__ = ["accept", "begin", "end", "fence", "id", "refuse"]
+    __slots__ = ["accept", "begin", "end", "fence", "id", "pace", "refuse"]
     ACCEPT_FIELD_NUMBER: _ClassVar[int]
     BEGIN_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
     FENCE_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
+    PACE_FIELD_NUMBER: _ClassVar[int]
     REFUSE_FIELD_NUMBER: _ClassVar[int]
     accept: bytes
     begin: bytes
     end: MoveOutcome
     fence: bool
     id: MoveId
+    pace: MovePace
     refuse: bool
-    def __init__(self, id: _Optional[_Union[MoveId, _Mapping]] = ..., begin: _Optional[bytes] = ..., accept: _Optional[bytes] = ..., fence: _Optional[bool] = ..., refuse: _Optional[bool] = ..., end: _Optional[_Union[MoveOutcome, str]] = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[MoveId, _Mapping]] = ..., begin: _Optional[bytes] = ..., accept: _Optional[bytes] = ..., fence: _Optional[bool] = ..., refuse: _Optional[bool] = ..., end: _Optional[_Union[MoveOutcome, str]] = ..., pace: _Optional[_Union[MovePace, _Mapping]] = ...) -> None: ...
 
 class MoveWrite(_message.Message):
     __slots__ = ["id", "piece"]
@@ -2152,7 +2256,7 @@ class Rename(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., to: _Optional[bytes] = ..., if_absent: _Optional[bool] = ...) -> None: ...
 
 class Reply(_message.Message):
-    __slots__ = ["append", "auth_report", "bit_combine", "bit_count", "bit_find", "bits", "bits_get", "cluster_upgrade", "code", "compact", "config_get", "config_list", "config_set", "copy", "count", "counter_add", "counter_get", "counter_set", "database_swap", "decimal_add", "delete", "digest", "dump", "exists", "expire", "geo_add", "geo_get", "geo_search", "get", "get_many", "get_range", "getdel", "getset", "group_ack", "group_claim", "group_consumer", "group_pending", "group_read", "group_set", "hash_add", "hash_delete", "hash_exists", "hash_expire", "hash_get", "hash_get_all", "hash_len", "hash_names", "hash_random", "hash_scan", "hash_set", "hash_ttl", "hint", "hll_add", "hll_count", "hll_merge", "id", "key_history", "key_random", "key_size", "lease_grant", "lease_info", "lease_keep_alive", "lease_list", "lease_revoke", "library_delete", "library_list", "library_load", "limiter_acquire", "list_index", "list_insert", "list_len", "list_move", "list_pop", "list_push", "list_range", "list_remove", "list_set", "list_trim", "log_read", "login", "member_add", "member_list", "message", "move_read", "move_step", "move_write", "persist", "protect_list", "publish", "put", "put_many", "quota_list", "range", "rename", "restore", "revision", "revision_at", "role_list", "script", "script_exists", "script_flush", "script_load", "script_read", "session_cancel", "session_open", "session_park", "set_add", "set_combine", "set_has", "set_len", "set_members", "set_pop", "set_random", "set_range", "set_remove", "shard_get", "shard_report", "snapshot_now", "sort", "status", "stream_add", "stream_delete", "stream_dump", "stream_info", "stream_len", "stream_load", "stream_range", "stream_read", "stream_set", "stream_trim", "strlen", "subscribers", "topic_list", "touch", "ttl", "txn", "type", "upgrade_without", "usage_report", "user_list", "who_am_i", "zset_add", "zset_combine", "zset_count", "zset_pop", "zset_random", "zset_range", "zset_rank", "zset_remove", "zset_remove_range", "zset_score"]
+    __slots__ = ["append", "auth_report", "bit_combine", "bit_count", "bit_find", "bits", "bits_get", "cluster_upgrade", "code", "compact", "config_get", "config_list", "config_set", "copy", "count", "counter_add", "counter_get", "counter_set", "database_swap", "decimal_add", "delete", "digest", "dump", "exists", "expire", "geo_add", "geo_get", "geo_search", "get", "get_many", "get_range", "getdel", "getset", "group_ack", "group_claim", "group_consumer", "group_pending", "group_read", "group_set", "hash_add", "hash_delete", "hash_exists", "hash_expire", "hash_get", "hash_get_all", "hash_len", "hash_names", "hash_random", "hash_scan", "hash_set", "hash_ttl", "hint", "hll_add", "hll_count", "hll_merge", "id", "key_history", "key_random", "key_size", "lease_grant", "lease_info", "lease_keep_alive", "lease_list", "lease_revoke", "library_delete", "library_list", "library_load", "limiter_acquire", "link_hello", "link_publish", "link_read", "link_report", "list_index", "list_insert", "list_len", "list_move", "list_pop", "list_push", "list_range", "list_remove", "list_set", "list_trim", "log_read", "login", "member_add", "member_list", "message", "move_read", "move_step", "move_write", "persist", "protect_list", "publish", "put", "put_many", "quota_list", "range", "rename", "restore", "revision", "revision_at", "role_list", "script", "script_exists", "script_flush", "script_load", "script_read", "session_cancel", "session_open", "session_park", "set_add", "set_combine", "set_has", "set_len", "set_members", "set_pop", "set_random", "set_range", "set_remove", "shard_get", "shard_report", "snapshot_now", "sort", "status", "stream_add", "stream_delete", "stream_dump", "stream_info", "stream_len", "stream_load", "stream_range", "stream_read", "stream_set", "stream_trim", "strlen", "subscribers", "topic_list", "touch", "ttl", "txn", "type", "upgrade_without", "usage_report", "user_list", "who_am_i", "zset_add", "zset_combine", "zset_count", "zset_pop", "zset_random", "zset_range", "zset_rank", "zset_remove", "zset_remove_range", "zset_score"]
     APPEND_FIELD_NUMBER: _ClassVar[int]
     AUTH_REPORT_FIELD_NUMBER: _ClassVar[int]
     BITS_FIELD_NUMBER: _ClassVar[int]
@@ -2221,6 +2325,10 @@ class Reply(_message.Message):
     LIBRARY_LIST_FIELD_NUMBER: _ClassVar[int]
     LIBRARY_LOAD_FIELD_NUMBER: _ClassVar[int]
     LIMITER_ACQUIRE_FIELD_NUMBER: _ClassVar[int]
+    LINK_HELLO_FIELD_NUMBER: _ClassVar[int]
+    LINK_PUBLISH_FIELD_NUMBER: _ClassVar[int]
+    LINK_READ_FIELD_NUMBER: _ClassVar[int]
+    LINK_REPORT_FIELD_NUMBER: _ClassVar[int]
     LIST_INDEX_FIELD_NUMBER: _ClassVar[int]
     LIST_INSERT_FIELD_NUMBER: _ClassVar[int]
     LIST_LEN_FIELD_NUMBER: _ClassVar[int]
@@ -2372,6 +2480,10 @@ class Reply(_message.Message):
     library_list: LibraryListResult
     library_load: ElementsResult
     limiter_acquire: LimiterResult
+    link_hello: LinkHelloResult
+    link_publish: LinkRefusals
+    link_read: LinkReadResult
+    link_report: LinkReportResult
     list_index: ElementsResult
     list_insert: CountResult
     list_len: CountResult
@@ -2455,10 +2567,10 @@ class Reply(_message.Message):
     zset_remove: CountResult
     zset_remove_range: CountResult
     zset_score: ZSetScoreResult
-    def __init__(self, id: _Optional[int] = ..., code: _Optional[_Union[Code, str]] = ..., message: _Optional[str] = ..., hint: _Optional[_Union[Hint, _Mapping]] = ..., revision: _Optional[int] = ..., put: _Optional[_Union[PutResult, _Mapping]] = ..., get: _Optional[_Union[GetResult, _Mapping]] = ..., append: _Optional[_Union[AppendResult, _Mapping]] = ..., getset: _Optional[_Union[GetResult, _Mapping]] = ..., getdel: _Optional[_Union[GetResult, _Mapping]] = ..., strlen: _Optional[_Union[StrLenResult, _Mapping]] = ..., get_range: _Optional[_Union[GetRangeResult, _Mapping]] = ..., set_range: _Optional[_Union[AppendResult, _Mapping]] = ..., get_many: _Optional[_Union[HashGetResult, _Mapping]] = ..., put_many: _Optional[_Union[CountResult, _Mapping]] = ..., delete: _Optional[_Union[DeleteResult, _Mapping]] = ..., exists: _Optional[_Union[ExistsResult, _Mapping]] = ..., count: _Optional[_Union[CountResult, _Mapping]] = ..., range: _Optional[_Union[RangeResult, _Mapping]] = ..., type: _Optional[_Union[TypeResult, _Mapping]] = ..., rename: _Optional[_Union[DoneResult, _Mapping]] = ..., copy: _Optional[_Union[DoneResult, _Mapping]] = ..., touch: _Optional[_Union[CountResult, _Mapping]] = ..., expire: _Optional[_Union[DoneResult, _Mapping]] = ..., persist: _Optional[_Union[DoneResult, _Mapping]] = ..., ttl: _Optional[_Union[TtlResult, _Mapping]] = ..., key_size: _Optional[_Union[CountResult, _Mapping]] = ..., key_random: _Optional[_Union[ElementsResult, _Mapping]] = ..., database_swap: _Optional[_Union[DoneResult, _Mapping]] = ..., config_list: _Optional[_Union[ConfigListResult, _Mapping]] = ..., config_get: _Optional[_Union[ConfigGetResult, _Mapping]] = ..., config_set: _Optional[_Union[ConfigSetResult, _Mapping]] = ..., status: _Optional[_Union[StatusResult, _Mapping]] = ..., member_list: _Optional[_Union[MemberListResult, _Mapping]] = ..., cluster_upgrade: _Optional[_Union[ClusterUpgradeResult, _Mapping]] = ..., member_add: _Optional[_Union[MemberAddResult, _Mapping]] = ..., upgrade_without: _Optional[_Union[ClusterUpgradeResult, _Mapping]] = ..., counter_add: _Optional[_Union[CounterResult, _Mapping]] = ..., counter_get: _Optional[_Union[CounterResult, _Mapping]] = ..., counter_set: _Optional[_Union[CounterResult, _Mapping]] = ..., decimal_add: _Optional[_Union[ElementsResult, _Mapping]] = ..., hash_set: _Optional[_Union[CountResult, _Mapping]] = ..., hash_get: _Optional[_Union[HashGetResult, _Mapping]] = ..., hash_get_all: _Optional[_Union[HashFieldsResult, _Mapping]] = ..., hash_delete: _Optional[_Union[CountResult, _Mapping]] = ..., hash_exists: _Optional[_Union[PresentResult, _Mapping]] = ..., hash_len: _Optional[_Union[CountResult, _Mapping]] = ..., hash_add: _Optional[_Union[CounterResult, _Mapping]] = ..., hash_scan: _Optional[_Union[HashFieldsResult, _Mapping]] = ..., hash_names: _Optional[_Union[ElementsResult, _Mapping]] = ..., hash_random: _Optional[_Union[HashFieldsResult, _Mapping]] = ..., hash_expire: _Optional[_Union[NumbersResult, _Mapping]] = ..., hash_ttl: _Optional[_Union[NumbersResult, _Mapping]] = ..., list_push: _Optional[_Union[CountResult, _Mapping]] = ..., list_pop: _Optional[_Union[ElementsResult, _Mapping]] = ..., list_range: _Optional[_Union[ElementsResult, _Mapping]] = ..., list_index: _Optional[_Union[ElementsResult, _Mapping]] = ..., list_set: _Optional[_Union[DoneResult, _Mapping]] = ..., list_len: _Optional[_Union[CountResult, _Mapping]] = ..., list_insert: _Optional[_Union[CountResult, _Mapping]] = ..., list_remove: _Optional[_Union[CountResult, _Mapping]] = ..., list_trim: _Optional[_Union[CountResult, _Mapping]] = ..., list_move: _Optional[_Union[ElementsResult, _Mapping]] = ..., set_add: _Optional[_Union[CountResult, _Mapping]] = ..., set_remove: _Optional[_Union[CountResult, _Mapping]] = ..., set_has: _Optional[_Union[PresentResult, _Mapping]] = ..., set_members: _Optional[_Union[ElementsResult, _Mapping]] = ..., set_len: _Optional[_Union[CountResult, _Mapping]] = ..., set_pop: _Optional[_Union[ElementsResult, _Mapping]] = ..., set_random: _Optional[_Union[ElementsResult, _Mapping]] = ..., set_combine: _Optional[_Union[ElementsResult, _Mapping]] = ..., zset_add: _Optional[_Union[ZSetAddResult, _Mapping]] = ..., zset_remove: _Optional[_Union[CountResult, _Mapping]] = ..., zset_score: _Optional[_Union[ZSetScoreResult, _Mapping]] = ..., zset_rank: _Optional[_Union[ZSetRankResult, _Mapping]] = ..., zset_range: _Optional[_Union[ZSetMembersResult, _Mapping]] = ..., zset_count: _Optional[_Union[CountResult, _Mapping]] = ..., zset_pop: _Optional[_Union[ZSetMembersResult, _Mapping]] = ..., zset_remove_range: _Optional[_Union[CountResult, _Mapping]] = ..., zset_combine: _Optional[_Union[ZSetMembersResult, _Mapping]] = ..., zset_random: _Optional[_Union[ZSetMembersResult, _Mapping]] = ..., sort: _Optional[_Union[SortResult, _Mapping]] = ..., stream_add: _Optional[_Union[StreamAddResult, _Mapping]] = ..., stream_trim: _Optional[_Union[CountResult, _Mapping]] = ..., stream_delete: _Optional[_Union[CountResult, _Mapping]] = ..., stream_len: _Optional[_Union[CountResult, _Mapping]] = ..., stream_range: _Optional[_Union[StreamEntries, _Mapping]] = ..., stream_read: _Optional[_Union[StreamReadResult, _Mapping]] = ..., stream_set: _Optional[_Union[DoneResult, _Mapping]] = ..., stream_info: _Optional[_Union[StreamInfoResult, _Mapping]] = ..., stream_dump: _Optional[_Union[StreamDumpResult, _Mapping]] = ..., stream_load: _Optional[_Union[CountResult, _Mapping]] = ..., group_set: _Optional[_Union[DoneResult, _Mapping]] = ..., group_consumer: _Optional[_Union[CountResult, _Mapping]] = ..., group_read: _Optional[_Union[StreamReadResult, _Mapping]] = ..., group_ack: _Optional[_Union[CountResult, _Mapping]] = ..., group_claim: _Optional[_Union[GroupClaimResult, _Mapping]] = ..., group_pending: _Optional[_Union[GroupPendingResult, _Mapping]] = ..., bits: _Optional[_Union[BitsResult, _Mapping]] = ..., bits_get: _Optional[_Union[BitsResult, _Mapping]] = ..., bit_count: _Optional[_Union[CountResult, _Mapping]] = ..., bit_find: _Optional[_Union[CounterResult, _Mapping]] = ..., bit_combine: _Optional[_Union[CountResult, _Mapping]] = ..., hll_add: _Optional[_Union[DoneResult, _Mapping]] = ..., hll_count: _Optional[_Union[CountResult, _Mapping]] = ..., hll_merge: _Optional[_Union[DoneResult, _Mapping]] = ..., geo_add: _Optional[_Union[ZSetAddResult, _Mapping]] = ..., geo_get: _Optional[_Union[GeoResult, _Mapping]] = ..., geo_search: _Optional[_Union[GeoResult, _Mapping]] = ..., dump: _Optional[_Union[Content, _Mapping]] = ..., restore: _Optional[_Union[DoneResult, _Mapping]] = ..., limiter_acquire: _Optional[_Union[LimiterResult, _Mapping]] = ..., txn: _Optional[_Union[TxnResult, _Mapping]] = ..., compact: _Optional[_Union[CompactResult, _Mapping]] = ..., key_history: _Optional[_Union[KeyHistoryResult, _Mapping]] = ..., digest: _Optional[_Union[DigestResult, _Mapping]] = ..., revision_at: _Optional[_Union[RevisionAtResult, _Mapping]] = ..., session_open: _Optional[_Union[SessionOpenResult, _Mapping]] = ..., session_cancel: _Optional[_Union[DoneResult, _Mapping]] = ..., session_park: _Optional[_Union[DoneResult, _Mapping]] = ..., lease_grant: _Optional[_Union[LeaseResult, _Mapping]] = ..., lease_revoke: _Optional[_Union[CountResult, _Mapping]] = ..., lease_keep_alive: _Optional[_Union[LeaseKeepAliveResult, _Mapping]] = ..., lease_info: _Optional[_Union[LeaseInfoResult, _Mapping]] = ..., lease_list: _Optional[_Union[LeaseListResult, _Mapping]] = ..., publish: _Optional[_Union[PublishResult, _Mapping]] = ..., topic_list: _Optional[_Union[TopicListResult, _Mapping]] = ..., subscribers: _Optional[_Union[SubscribersResult, _Mapping]] = ..., snapshot_now: _Optional[_Union[SnapshotNowResult, _Mapping]] = ..., log_read: _Optional[_Union[LogReadResult, _Mapping]] = ..., login: _Optional[_Union[LoginResult, _Mapping]] = ..., who_am_i: _Optional[_Union[WhoAmIResult, _Mapping]] = ..., user_list: _Optional[_Union[UserListResult, _Mapping]] = ..., role_list: _Optional[_Union[RoleListResult, _Mapping]] = ..., quota_list: _Optional[_Union[QuotaListResult, _Mapping]] = ..., auth_report: _Optional[_Union[AuthReportResult, _Mapping]] = ..., usage_report: _Optional[_Union[UsageReportResult, _Mapping]] = ..., protect_list: _Optional[_Union[ElementsResult, _Mapping]] = ..., script: _Optional[_Union[ScriptResult, _Mapping]] = ..., script_read: _Optional[_Union[ScriptResult, _Mapping]] = ..., script_load: _Optional[_Union[ElementsResult, _Mapping]] = ..., script_exists: _Optional[_Union[PresentResult, _Mapping]] = ..., script_flush: _Optional[_Union[CountResult, _Mapping]] = ..., library_load: _Optional[_Union[ElementsResult, _Mapping]] = ..., library_delete: _Optional[_Union[CountResult, _Mapping]] = ..., library_list: _Optional[_Union[LibraryListResult, _Mapping]] = ..., shard_get: _Optional[_Union[ShardState, _Mapping]] = ..., shard_report: _Optional[_Union[ShardReportResult, _Mapping]] = ..., move_step: _Optional[_Union[MoveRecord, _Mapping]] = ..., move_read: _Optional[_Union[MovePiece, _Mapping]] = ..., move_write: _Optional[_Union[MoveRecord, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., code: _Optional[_Union[Code, str]] = ..., message: _Optional[str] = ..., hint: _Optional[_Union[Hint, _Mapping]] = ..., revision: _Optional[int] = ..., put: _Optional[_Union[PutResult, _Mapping]] = ..., get: _Optional[_Union[GetResult, _Mapping]] = ..., append: _Optional[_Union[AppendResult, _Mapping]] = ..., getset: _Optional[_Union[GetResult, _Mapping]] = ..., getdel: _Optional[_Union[GetResult, _Mapping]] = ..., strlen: _Optional[_Union[StrLenResult, _Mapping]] = ..., get_range: _Optional[_Union[GetRangeResult, _Mapping]] = ..., set_range: _Optional[_Union[AppendResult, _Mapping]] = ..., get_many: _Optional[_Union[HashGetResult, _Mapping]] = ..., put_many: _Optional[_Union[CountResult, _Mapping]] = ..., delete: _Optional[_Union[DeleteResult, _Mapping]] = ..., exists: _Optional[_Union[ExistsResult, _Mapping]] = ..., count: _Optional[_Union[CountResult, _Mapping]] = ..., range: _Optional[_Union[RangeResult, _Mapping]] = ..., type: _Optional[_Union[TypeResult, _Mapping]] = ..., rename: _Optional[_Union[DoneResult, _Mapping]] = ..., copy: _Optional[_Union[DoneResult, _Mapping]] = ..., touch: _Optional[_Union[CountResult, _Mapping]] = ..., expire: _Optional[_Union[DoneResult, _Mapping]] = ..., persist: _Optional[_Union[DoneResult, _Mapping]] = ..., ttl: _Optional[_Union[TtlResult, _Mapping]] = ..., key_size: _Optional[_Union[CountResult, _Mapping]] = ..., key_random: _Optional[_Union[ElementsResult, _Mapping]] = ..., database_swap: _Optional[_Union[DoneResult, _Mapping]] = ..., config_list: _Optional[_Union[ConfigListResult, _Mapping]] = ..., config_get: _Optional[_Union[ConfigGetResult, _Mapping]] = ..., config_set: _Optional[_Union[ConfigSetResult, _Mapping]] = ..., status: _Optional[_Union[StatusResult, _Mapping]] = ..., member_list: _Optional[_Union[MemberListResult, _Mapping]] = ..., cluster_upgrade: _Optional[_Union[ClusterUpgradeResult, _Mapping]] = ..., member_add: _Optional[_Union[MemberAddResult, _Mapping]] = ..., upgrade_without: _Optional[_Union[ClusterUpgradeResult, _Mapping]] = ..., counter_add: _Optional[_Union[CounterResult, _Mapping]] = ..., counter_get: _Optional[_Union[CounterResult, _Mapping]] = ..., counter_set: _Optional[_Union[CounterResult, _Mapping]] = ..., decimal_add: _Optional[_Union[ElementsResult, _Mapping]] = ..., hash_set: _Optional[_Union[CountResult, _Mapping]] = ..., hash_get: _Optional[_Union[HashGetResult, _Mapping]] = ..., hash_get_all: _Optional[_Union[HashFieldsResult, _Mapping]] = ..., hash_delete: _Optional[_Union[CountResult, _Mapping]] = ..., hash_exists: _Optional[_Union[PresentResult, _Mapping]] = ..., hash_len: _Optional[_Union[CountResult, _Mapping]] = ..., hash_add: _Optional[_Union[CounterResult, _Mapping]] = ..., hash_scan: _Optional[_Union[HashFieldsResult, _Mapping]] = ..., hash_names: _Optional[_Union[ElementsResult, _Mapping]] = ..., hash_random: _Optional[_Union[HashFieldsResult, _Mapping]] = ..., hash_expire: _Optional[_Union[NumbersResult, _Mapping]] = ..., hash_ttl: _Optional[_Union[NumbersResult, _Mapping]] = ..., list_push: _Optional[_Union[CountResult, _Mapping]] = ..., list_pop: _Optional[_Union[ElementsResult, _Mapping]] = ..., list_range: _Optional[_Union[ElementsResult, _Mapping]] = ..., list_index: _Optional[_Union[ElementsResult, _Mapping]] = ..., list_set: _Optional[_Union[DoneResult, _Mapping]] = ..., list_len: _Optional[_Union[CountResult, _Mapping]] = ..., list_insert: _Optional[_Union[CountResult, _Mapping]] = ..., list_remove: _Optional[_Union[CountResult, _Mapping]] = ..., list_trim: _Optional[_Union[CountResult, _Mapping]] = ..., list_move: _Optional[_Union[ElementsResult, _Mapping]] = ..., set_add: _Optional[_Union[CountResult, _Mapping]] = ..., set_remove: _Optional[_Union[CountResult, _Mapping]] = ..., set_has: _Optional[_Union[PresentResult, _Mapping]] = ..., set_members: _Optional[_Union[ElementsResult, _Mapping]] = ..., set_len: _Optional[_Union[CountResult, _Mapping]] = ..., set_pop: _Optional[_Union[ElementsResult, _Mapping]] = ..., set_random: _Optional[_Union[ElementsResult, _Mapping]] = ..., set_combine: _Optional[_Union[ElementsResult, _Mapping]] = ..., zset_add: _Optional[_Union[ZSetAddResult, _Mapping]] = ..., zset_remove: _Optional[_Union[CountResult, _Mapping]] = ..., zset_score: _Optional[_Union[ZSetScoreResult, _Mapping]] = ..., zset_rank: _Optional[_Union[ZSetRankResult, _Mapping]] = ..., zset_range: _Optional[_Union[ZSetMembersResult, _Mapping]] = ..., zset_count: _Optional[_Union[CountResult, _Mapping]] = ..., zset_pop: _Optional[_Union[ZSetMembersResult, _Mapping]] = ..., zset_remove_range: _Optional[_Union[CountResult, _Mapping]] = ..., zset_combine: _Optional[_Union[ZSetMembersResult, _Mapping]] = ..., zset_random: _Optional[_Union[ZSetMembersResult, _Mapping]] = ..., sort: _Optional[_Union[SortResult, _Mapping]] = ..., stream_add: _Optional[_Union[StreamAddResult, _Mapping]] = ..., stream_trim: _Optional[_Union[CountResult, _Mapping]] = ..., stream_delete: _Optional[_Union[CountResult, _Mapping]] = ..., stream_len: _Optional[_Union[CountResult, _Mapping]] = ..., stream_range: _Optional[_Union[StreamEntries, _Mapping]] = ..., stream_read: _Optional[_Union[StreamReadResult, _Mapping]] = ..., stream_set: _Optional[_Union[DoneResult, _Mapping]] = ..., stream_info: _Optional[_Union[StreamInfoResult, _Mapping]] = ..., stream_dump: _Optional[_Union[StreamDumpResult, _Mapping]] = ..., stream_load: _Optional[_Union[CountResult, _Mapping]] = ..., group_set: _Optional[_Union[DoneResult, _Mapping]] = ..., group_consumer: _Optional[_Union[CountResult, _Mapping]] = ..., group_read: _Optional[_Union[StreamReadResult, _Mapping]] = ..., group_ack: _Optional[_Union[CountResult, _Mapping]] = ..., group_claim: _Optional[_Union[GroupClaimResult, _Mapping]] = ..., group_pending: _Optional[_Union[GroupPendingResult, _Mapping]] = ..., bits: _Optional[_Union[BitsResult, _Mapping]] = ..., bits_get: _Optional[_Union[BitsResult, _Mapping]] = ..., bit_count: _Optional[_Union[CountResult, _Mapping]] = ..., bit_find: _Optional[_Union[CounterResult, _Mapping]] = ..., bit_combine: _Optional[_Union[CountResult, _Mapping]] = ..., hll_add: _Optional[_Union[DoneResult, _Mapping]] = ..., hll_count: _Optional[_Union[CountResult, _Mapping]] = ..., hll_merge: _Optional[_Union[DoneResult, _Mapping]] = ..., geo_add: _Optional[_Union[ZSetAddResult, _Mapping]] = ..., geo_get: _Optional[_Union[GeoResult, _Mapping]] = ..., geo_search: _Optional[_Union[GeoResult, _Mapping]] = ..., dump: _Optional[_Union[Content, _Mapping]] = ..., restore: _Optional[_Union[DoneResult, _Mapping]] = ..., limiter_acquire: _Optional[_Union[LimiterResult, _Mapping]] = ..., txn: _Optional[_Union[TxnResult, _Mapping]] = ..., compact: _Optional[_Union[CompactResult, _Mapping]] = ..., key_history: _Optional[_Union[KeyHistoryResult, _Mapping]] = ..., digest: _Optional[_Union[DigestResult, _Mapping]] = ..., revision_at: _Optional[_Union[RevisionAtResult, _Mapping]] = ..., session_open: _Optional[_Union[SessionOpenResult, _Mapping]] = ..., session_cancel: _Optional[_Union[DoneResult, _Mapping]] = ..., session_park: _Optional[_Union[DoneResult, _Mapping]] = ..., lease_grant: _Optional[_Union[LeaseResult, _Mapping]] = ..., lease_revoke: _Optional[_Union[CountResult, _Mapping]] = ..., lease_keep_alive: _Optional[_Union[LeaseKeepAliveResult, _Mapping]] = ..., lease_info: _Optional[_Union[LeaseInfoResult, _Mapping]] = ..., lease_list: _Optional[_Union[LeaseListResult, _Mapping]] = ..., publish: _Optional[_Union[PublishResult, _Mapping]] = ..., topic_list: _Optional[_Union[TopicListResult, _Mapping]] = ..., subscribers: _Optional[_Union[SubscribersResult, _Mapping]] = ..., snapshot_now: _Optional[_Union[SnapshotNowResult, _Mapping]] = ..., log_read: _Optional[_Union[LogReadResult, _Mapping]] = ..., login: _Optional[_Union[LoginResult, _Mapping]] = ..., who_am_i: _Optional[_Union[WhoAmIResult, _Mapping]] = ..., user_list: _Optional[_Union[UserListResult, _Mapping]] = ..., role_list: _Optional[_Union[RoleListResult, _Mapping]] = ..., quota_list: _Optional[_Union[QuotaListResult, _Mapping]] = ..., auth_report: _Optional[_Union[AuthReportResult, _Mapping]] = ..., usage_report: _Optional[_Union[UsageReportResult, _Mapping]] = ..., protect_list: _Optional[_Union[ElementsResult, _Mapping]] = ..., script: _Optional[_Union[ScriptResult, _Mapping]] = ..., script_read: _Optional[_Union[ScriptResult, _Mapping]] = ..., script_load: _Optional[_Union[ElementsResult, _Mapping]] = ..., script_exists: _Optional[_Union[PresentResult, _Mapping]] = ..., script_flush: _Optional[_Union[CountResult, _Mapping]] = ..., library_load: _Optional[_Union[ElementsResult, _Mapping]] = ..., library_delete: _Optional[_Union[CountResult, _Mapping]] = ..., library_list: _Optional[_Union[LibraryListResult, _Mapping]] = ..., shard_get: _Optional[_Union[ShardState, _Mapping]] = ..., shard_report: _Optional[_Union[ShardReportResult, _Mapping]] = ..., move_step: _Optional[_Union[MoveRecord, _Mapping]] = ..., move_read: _Optional[_Union[MovePiece, _Mapping]] = ..., move_write: _Optional[_Union[MoveRecord, _Mapping]] = ..., link_publish: _Optional[_Union[LinkRefusals, _Mapping]] = ..., link_read: _Optional[_Union[LinkReadResult, _Mapping]] = ..., link_hello: _Optional[_Union[LinkHelloResult, _Mapping]] = ..., link_report: _Optional[_Union[LinkReportResult, _Mapping]] = ...) -> None: ...
 
 class Request(_message.Message):
-    __slots__ = ["append", "auth_report", "auth_set", "backup", "backup_resume", "bit_combine", "bit_count", "bit_find", "bits", "bits_get", "by_redis", "cache_use", "cluster_upgrade", "compact", "config_get", "config_list", "config_set", "copy", "count", "counter_add", "counter_get", "counter_set", "database_swap", "deadline_ms", "decimal_add", "delete", "digest", "dump", "exists", "expire", "geo_add", "geo_get", "geo_search", "get", "get_many", "get_range", "getdel", "getset", "group_ack", "group_claim", "group_consumer", "group_pending", "group_read", "group_set", "hash_add", "hash_delete", "hash_exists", "hash_expire", "hash_get", "hash_get_all", "hash_len", "hash_names", "hash_random", "hash_scan", "hash_set", "hash_ttl", "history_hold", "hll_add", "hll_count", "hll_merge", "id", "identity", "is_short", "key_history", "key_random", "key_size", "leader_transfer", "lease_grant", "lease_info", "lease_keep_alive", "lease_list", "lease_revoke", "library_delete", "library_list", "library_load", "limiter_acquire", "list_index", "list_insert", "list_len", "list_move", "list_pop", "list_push", "list_range", "list_remove", "list_set", "list_trim", "log_read", "login", "member_add", "member_list", "member_promote", "member_remove", "member_update", "move_read", "move_step", "move_write", "persist", "protect", "protect_list", "publish", "put", "put_many", "quota_list", "quota_set", "range", "rename", "restore", "restored", "revision_at", "role_delete", "role_list", "role_set", "script", "script_exists", "script_flush", "script_load", "script_read", "serializable", "session", "session_cancel", "session_close", "session_open", "session_park", "session_renew", "set_add", "set_combine", "set_has", "set_len", "set_members", "set_pop", "set_random", "set_range", "set_remove", "shard_get", "shard_report", "shard_set", "snapshot_now", "sort", "status", "stream_add", "stream_delete", "stream_dump", "stream_info", "stream_len", "stream_load", "stream_range", "stream_read", "stream_set", "stream_trim", "strlen", "subscribe", "subscribers", "subscribers_set", "topic_list", "touch", "ttl", "txn", "type", "upgrade_without", "usage_report", "user_delete", "user_list", "user_set", "watch", "who_am_i", "zset_add", "zset_combine", "zset_count", "zset_pop", "zset_random", "zset_range", "zset_rank", "zset_remove", "zset_remove_range", "zset_score"]
+    __slots__ = ["append", "auth_report", "auth_set", "backup", "backup_resume", "bit_combine", "bit_count", "bit_find", "bits", "bits_get", "by_redis", "cache_use", "cluster_upgrade", "compact", "config_get", "config_list", "config_set", "copy", "count", "counter_add", "counter_get", "counter_set", "database_swap", "deadline_ms", "decimal_add", "delete", "digest", "dump", "exists", "expire", "geo_add", "geo_get", "geo_search", "get", "get_many", "get_range", "getdel", "getset", "group_ack", "group_claim", "group_consumer", "group_pending", "group_read", "group_set", "hash_add", "hash_delete", "hash_exists", "hash_expire", "hash_get", "hash_get_all", "hash_len", "hash_names", "hash_random", "hash_scan", "hash_set", "hash_ttl", "history_hold", "hll_add", "hll_count", "hll_merge", "id", "identity", "is_short", "key_history", "key_random", "key_size", "leader_transfer", "lease_grant", "lease_info", "lease_keep_alive", "lease_list", "lease_revoke", "library_delete", "library_list", "library_load", "limiter_acquire", "link_hello", "link_publish", "link_read", "link_report", "list_index", "list_insert", "list_len", "list_move", "list_pop", "list_push", "list_range", "list_remove", "list_set", "list_trim", "log_read", "login", "member_add", "member_list", "member_promote", "member_remove", "member_update", "move_read", "move_step", "move_write", "persist", "protect", "protect_list", "publish", "put", "put_many", "quota_list", "quota_set", "range", "rename", "restore", "restored", "revision_at", "role_delete", "role_list", "role_set", "script", "script_exists", "script_flush", "script_load", "script_read", "serializable", "session", "session_cancel", "session_close", "session_open", "session_park", "session_renew", "set_add", "set_combine", "set_has", "set_len", "set_members", "set_pop", "set_random", "set_range", "set_remove", "shard_get", "shard_report", "shard_set", "snapshot_now", "sort", "status", "stream_add", "stream_delete", "stream_dump", "stream_info", "stream_len", "stream_load", "stream_range", "stream_read", "stream_set", "stream_trim", "strlen", "subscribe", "subscribers", "subscribers_set", "topic_list", "touch", "ttl", "txn", "type", "upgrade_without", "usage_report", "user_delete", "user_list", "user_set", "watch", "who_am_i", "zset_add", "zset_combine", "zset_count", "zset_pop", "zset_random", "zset_range", "zset_rank", "zset_remove", "zset_remove_range", "zset_score"]
     APPEND_FIELD_NUMBER: _ClassVar[int]
     AUTH_REPORT_FIELD_NUMBER: _ClassVar[int]
     AUTH_SET_FIELD_NUMBER: _ClassVar[int]
@@ -2535,6 +2647,10 @@ class Request(_message.Message):
     LIBRARY_LIST_FIELD_NUMBER: _ClassVar[int]
     LIBRARY_LOAD_FIELD_NUMBER: _ClassVar[int]
     LIMITER_ACQUIRE_FIELD_NUMBER: _ClassVar[int]
+    LINK_HELLO_FIELD_NUMBER: _ClassVar[int]
+    LINK_PUBLISH_FIELD_NUMBER: _ClassVar[int]
+    LINK_READ_FIELD_NUMBER: _ClassVar[int]
+    LINK_REPORT_FIELD_NUMBER: _ClassVar[int]
     LIST_INDEX_FIELD_NUMBER: _ClassVar[int]
     LIST_INSERT_FIELD_NUMBER: _ClassVar[int]
     LIST_LEN_FIELD_NUMBER: _ClassVar[int]
@@ -2710,6 +2826,10 @@ class Request(_message.Message):
     library_list: LibraryList
     library_load: LibraryLoad
     limiter_acquire: LimiterAcquire
+    link_hello: LinkHello
+    link_publish: LinkPublish
+    link_read: LinkRead
+    link_report: LinkReport
     list_index: ListIndex
     list_insert: ListInsert
     list_len: ListLen
@@ -2809,7 +2929,7 @@ class Request(_message.Message):
     zset_remove: ZSetRemove
     zset_remove_range: ZSetRemoveRange
     zset_score: ZSetScore
-    def __init__(self, id: _Optional[int] = ..., deadline_ms: _Optional[int] = ..., serializable: _Optional[bool] = ..., session: _Optional[_Union[SessionStamp, _Mapping]] = ..., identity: _Optional[int] = ..., by_redis: _Optional[bool] = ..., is_short: _Optional[bool] = ..., put: _Optional[_Union[Put, _Mapping]] = ..., get: _Optional[_Union[Get, _Mapping]] = ..., append: _Optional[_Union[Append, _Mapping]] = ..., getset: _Optional[_Union[GetSet, _Mapping]] = ..., getdel: _Optional[_Union[GetDel, _Mapping]] = ..., strlen: _Optional[_Union[StrLen, _Mapping]] = ..., get_range: _Optional[_Union[GetRange, _Mapping]] = ..., set_range: _Optional[_Union[SetRange, _Mapping]] = ..., get_many: _Optional[_Union[GetMany, _Mapping]] = ..., put_many: _Optional[_Union[PutMany, _Mapping]] = ..., delete: _Optional[_Union[Delete, _Mapping]] = ..., exists: _Optional[_Union[Exists, _Mapping]] = ..., count: _Optional[_Union[Count, _Mapping]] = ..., range: _Optional[_Union[Range, _Mapping]] = ..., type: _Optional[_Union[TypeOf, _Mapping]] = ..., rename: _Optional[_Union[Rename, _Mapping]] = ..., copy: _Optional[_Union[Copy, _Mapping]] = ..., touch: _Optional[_Union[Touch, _Mapping]] = ..., expire: _Optional[_Union[Expire, _Mapping]] = ..., persist: _Optional[_Union[Persist, _Mapping]] = ..., ttl: _Optional[_Union[Ttl, _Mapping]] = ..., key_size: _Optional[_Union[KeySize, _Mapping]] = ..., key_random: _Optional[_Union[KeyRandom, _Mapping]] = ..., database_swap: _Optional[_Union[DatabaseSwap, _Mapping]] = ..., cache_use: _Optional[_Union[CacheUse, _Mapping]] = ..., config_list: _Optional[_Union[ConfigList, _Mapping]] = ..., config_get: _Optional[_Union[ConfigGet, _Mapping]] = ..., config_set: _Optional[_Union[ConfigSet, _Mapping]] = ..., status: _Optional[_Union[Status, _Mapping]] = ..., member_list: _Optional[_Union[MemberList, _Mapping]] = ..., leader_transfer: _Optional[_Union[LeaderTransfer, _Mapping]] = ..., cluster_upgrade: _Optional[_Union[ClusterUpgrade, _Mapping]] = ..., restored: _Optional[_Union[Restored, _Mapping]] = ..., member_add: _Optional[_Union[MemberAdd, _Mapping]] = ..., member_remove: _Optional[_Union[MemberRemove, _Mapping]] = ..., member_promote: _Optional[_Union[MemberPromote, _Mapping]] = ..., member_update: _Optional[_Union[MemberUpdate, _Mapping]] = ..., upgrade_without: _Optional[_Union[UpgradeWithout, _Mapping]] = ..., counter_add: _Optional[_Union[CounterAdd, _Mapping]] = ..., counter_get: _Optional[_Union[CounterGet, _Mapping]] = ..., counter_set: _Optional[_Union[CounterSet, _Mapping]] = ..., decimal_add: _Optional[_Union[DecimalAdd, _Mapping]] = ..., hash_set: _Optional[_Union[HashSet, _Mapping]] = ..., hash_get: _Optional[_Union[HashGet, _Mapping]] = ..., hash_get_all: _Optional[_Union[HashGetAll, _Mapping]] = ..., hash_delete: _Optional[_Union[HashDelete, _Mapping]] = ..., hash_exists: _Optional[_Union[HashExists, _Mapping]] = ..., hash_len: _Optional[_Union[HashLen, _Mapping]] = ..., hash_add: _Optional[_Union[HashAdd, _Mapping]] = ..., hash_scan: _Optional[_Union[HashScan, _Mapping]] = ..., hash_names: _Optional[_Union[HashNames, _Mapping]] = ..., hash_random: _Optional[_Union[HashRandom, _Mapping]] = ..., hash_expire: _Optional[_Union[HashExpire, _Mapping]] = ..., hash_ttl: _Optional[_Union[HashTtl, _Mapping]] = ..., list_push: _Optional[_Union[ListPush, _Mapping]] = ..., list_pop: _Optional[_Union[ListPop, _Mapping]] = ..., list_range: _Optional[_Union[ListRange, _Mapping]] = ..., list_index: _Optional[_Union[ListIndex, _Mapping]] = ..., list_set: _Optional[_Union[ListSet, _Mapping]] = ..., list_len: _Optional[_Union[ListLen, _Mapping]] = ..., list_insert: _Optional[_Union[ListInsert, _Mapping]] = ..., list_remove: _Optional[_Union[ListRemove, _Mapping]] = ..., list_trim: _Optional[_Union[ListTrim, _Mapping]] = ..., list_move: _Optional[_Union[ListMove, _Mapping]] = ..., set_add: _Optional[_Union[SetAdd, _Mapping]] = ..., set_remove: _Optional[_Union[SetRemove, _Mapping]] = ..., set_has: _Optional[_Union[SetHas, _Mapping]] = ..., set_members: _Optional[_Union[SetMembers, _Mapping]] = ..., set_len: _Optional[_Union[SetLen, _Mapping]] = ..., set_pop: _Optional[_Union[SetPop, _Mapping]] = ..., set_random: _Optional[_Union[SetRandom, _Mapping]] = ..., set_combine: _Optional[_Union[SetCombine, _Mapping]] = ..., zset_add: _Optional[_Union[ZSetAdd, _Mapping]] = ..., zset_remove: _Optional[_Union[ZSetRemove, _Mapping]] = ..., zset_score: _Optional[_Union[ZSetScore, _Mapping]] = ..., zset_rank: _Optional[_Union[ZSetRank, _Mapping]] = ..., zset_range: _Optional[_Union[ZSetRange, _Mapping]] = ..., zset_count: _Optional[_Union[ZSetCount, _Mapping]] = ..., zset_pop: _Optional[_Union[ZSetPop, _Mapping]] = ..., zset_remove_range: _Optional[_Union[ZSetRemoveRange, _Mapping]] = ..., zset_combine: _Optional[_Union[ZSetCombine, _Mapping]] = ..., zset_random: _Optional[_Union[ZSetRandom, _Mapping]] = ..., sort: _Optional[_Union[Sort, _Mapping]] = ..., stream_add: _Optional[_Union[StreamAdd, _Mapping]] = ..., stream_trim: _Optional[_Union[StreamTrim, _Mapping]] = ..., stream_delete: _Optional[_Union[StreamDelete, _Mapping]] = ..., stream_len: _Optional[_Union[StreamLen, _Mapping]] = ..., stream_range: _Optional[_Union[StreamRange, _Mapping]] = ..., stream_read: _Optional[_Union[StreamRead, _Mapping]] = ..., stream_set: _Optional[_Union[StreamSet, _Mapping]] = ..., stream_info: _Optional[_Union[StreamInfo, _Mapping]] = ..., stream_dump: _Optional[_Union[StreamDump, _Mapping]] = ..., stream_load: _Optional[_Union[StreamLoad, _Mapping]] = ..., group_set: _Optional[_Union[GroupSet, _Mapping]] = ..., group_consumer: _Optional[_Union[GroupConsumer, _Mapping]] = ..., group_read: _Optional[_Union[GroupRead, _Mapping]] = ..., group_ack: _Optional[_Union[GroupAck, _Mapping]] = ..., group_claim: _Optional[_Union[GroupClaim, _Mapping]] = ..., group_pending: _Optional[_Union[GroupPending, _Mapping]] = ..., bits: _Optional[_Union[Bits, _Mapping]] = ..., bits_get: _Optional[_Union[BitsGet, _Mapping]] = ..., bit_count: _Optional[_Union[BitCount, _Mapping]] = ..., bit_find: _Optional[_Union[BitFind, _Mapping]] = ..., bit_combine: _Optional[_Union[BitCombine, _Mapping]] = ..., hll_add: _Optional[_Union[HllAdd, _Mapping]] = ..., hll_count: _Optional[_Union[HllCount, _Mapping]] = ..., hll_merge: _Optional[_Union[HllMerge, _Mapping]] = ..., geo_add: _Optional[_Union[GeoAdd, _Mapping]] = ..., geo_get: _Optional[_Union[GeoGet, _Mapping]] = ..., geo_search: _Optional[_Union[GeoSearch, _Mapping]] = ..., dump: _Optional[_Union[Dump, _Mapping]] = ..., restore: _Optional[_Union[Restore, _Mapping]] = ..., limiter_acquire: _Optional[_Union[LimiterAcquire, _Mapping]] = ..., txn: _Optional[_Union[Txn, _Mapping]] = ..., compact: _Optional[_Union[Compact, _Mapping]] = ..., key_history: _Optional[_Union[KeyHistory, _Mapping]] = ..., digest: _Optional[_Union[Digest, _Mapping]] = ..., revision_at: _Optional[_Union[RevisionAt, _Mapping]] = ..., history_hold: _Optional[_Union[HistoryHold, _Mapping]] = ..., session_open: _Optional[_Union[SessionOpen, _Mapping]] = ..., session_renew: _Optional[_Union[SessionRenew, _Mapping]] = ..., session_close: _Optional[_Union[SessionClose, _Mapping]] = ..., session_cancel: _Optional[_Union[SessionCancel, _Mapping]] = ..., session_park: _Optional[_Union[SessionPark, _Mapping]] = ..., lease_grant: _Optional[_Union[LeaseGrant, _Mapping]] = ..., lease_revoke: _Optional[_Union[LeaseRevoke, _Mapping]] = ..., lease_keep_alive: _Optional[_Union[LeaseKeepAlive, _Mapping]] = ..., lease_info: _Optional[_Union[LeaseInfo, _Mapping]] = ..., lease_list: _Optional[_Union[LeaseList, _Mapping]] = ..., watch: _Optional[_Union[Watch, _Mapping]] = ..., publish: _Optional[_Union[Publish, _Mapping]] = ..., subscribe: _Optional[_Union[Subscribe, _Mapping]] = ..., topic_list: _Optional[_Union[TopicList, _Mapping]] = ..., subscribers: _Optional[_Union[Subscribers, _Mapping]] = ..., subscribers_set: _Optional[_Union[SubscribersSet, _Mapping]] = ..., backup: _Optional[_Union[Backup, _Mapping]] = ..., snapshot_now: _Optional[_Union[SnapshotNow, _Mapping]] = ..., backup_resume: _Optional[_Union[BackupResume, _Mapping]] = ..., log_read: _Optional[_Union[LogRead, _Mapping]] = ..., login: _Optional[_Union[Login, _Mapping]] = ..., who_am_i: _Optional[_Union[WhoAmI, _Mapping]] = ..., auth_set: _Optional[_Union[AuthSet, _Mapping]] = ..., user_set: _Optional[_Union[UserSet, _Mapping]] = ..., user_delete: _Optional[_Union[UserDelete, _Mapping]] = ..., user_list: _Optional[_Union[UserList, _Mapping]] = ..., role_set: _Optional[_Union[RoleSet, _Mapping]] = ..., role_delete: _Optional[_Union[RoleDelete, _Mapping]] = ..., role_list: _Optional[_Union[RoleList, _Mapping]] = ..., quota_set: _Optional[_Union[QuotaSet, _Mapping]] = ..., quota_list: _Optional[_Union[QuotaList, _Mapping]] = ..., auth_report: _Optional[_Union[AuthReport, _Mapping]] = ..., usage_report: _Optional[_Union[UsageReport, _Mapping]] = ..., protect: _Optional[_Union[Protect, _Mapping]] = ..., protect_list: _Optional[_Union[ProtectList, _Mapping]] = ..., script: _Optional[_Union[Script, _Mapping]] = ..., script_read: _Optional[_Union[Script, _Mapping]] = ..., script_load: _Optional[_Union[ScriptLoad, _Mapping]] = ..., script_exists: _Optional[_Union[ScriptExists, _Mapping]] = ..., script_flush: _Optional[_Union[ScriptFlush, _Mapping]] = ..., library_load: _Optional[_Union[LibraryLoad, _Mapping]] = ..., library_delete: _Optional[_Union[LibraryDelete, _Mapping]] = ..., library_list: _Optional[_Union[LibraryList, _Mapping]] = ..., shard_get: _Optional[_Union[ShardGet, _Mapping]] = ..., shard_set: _Optional[_Union[ShardSet, _Mapping]] = ..., shard_report: _Optional[_Union[ShardReport, _Mapping]] = ..., move_step: _Optional[_Union[MoveStep, _Mapping]] = ..., move_read: _Optional[_Union[MoveRead, _Mapping]] = ..., move_write: _Optional[_Union[MoveWrite, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., deadline_ms: _Optional[int] = ..., serializable: _Optional[bool] = ..., session: _Optional[_Union[SessionStamp, _Mapping]] = ..., identity: _Optional[int] = ..., by_redis: _Optional[bool] = ..., is_short: _Optional[bool] = ..., put: _Optional[_Union[Put, _Mapping]] = ..., get: _Optional[_Union[Get, _Mapping]] = ..., append: _Optional[_Union[Append, _Mapping]] = ..., getset: _Optional[_Union[GetSet, _Mapping]] = ..., getdel: _Optional[_Union[GetDel, _Mapping]] = ..., strlen: _Optional[_Union[StrLen, _Mapping]] = ..., get_range: _Optional[_Union[GetRange, _Mapping]] = ..., set_range: _Optional[_Union[SetRange, _Mapping]] = ..., get_many: _Optional[_Union[GetMany, _Mapping]] = ..., put_many: _Optional[_Union[PutMany, _Mapping]] = ..., delete: _Optional[_Union[Delete, _Mapping]] = ..., exists: _Optional[_Union[Exists, _Mapping]] = ..., count: _Optional[_Union[Count, _Mapping]] = ..., range: _Optional[_Union[Range, _Mapping]] = ..., type: _Optional[_Union[TypeOf, _Mapping]] = ..., rename: _Optional[_Union[Rename, _Mapping]] = ..., copy: _Optional[_Union[Copy, _Mapping]] = ..., touch: _Optional[_Union[Touch, _Mapping]] = ..., expire: _Optional[_Union[Expire, _Mapping]] = ..., persist: _Optional[_Union[Persist, _Mapping]] = ..., ttl: _Optional[_Union[Ttl, _Mapping]] = ..., key_size: _Optional[_Union[KeySize, _Mapping]] = ..., key_random: _Optional[_Union[KeyRandom, _Mapping]] = ..., database_swap: _Optional[_Union[DatabaseSwap, _Mapping]] = ..., cache_use: _Optional[_Union[CacheUse, _Mapping]] = ..., config_list: _Optional[_Union[ConfigList, _Mapping]] = ..., config_get: _Optional[_Union[ConfigGet, _Mapping]] = ..., config_set: _Optional[_Union[ConfigSet, _Mapping]] = ..., status: _Optional[_Union[Status, _Mapping]] = ..., member_list: _Optional[_Union[MemberList, _Mapping]] = ..., leader_transfer: _Optional[_Union[LeaderTransfer, _Mapping]] = ..., cluster_upgrade: _Optional[_Union[ClusterUpgrade, _Mapping]] = ..., restored: _Optional[_Union[Restored, _Mapping]] = ..., member_add: _Optional[_Union[MemberAdd, _Mapping]] = ..., member_remove: _Optional[_Union[MemberRemove, _Mapping]] = ..., member_promote: _Optional[_Union[MemberPromote, _Mapping]] = ..., member_update: _Optional[_Union[MemberUpdate, _Mapping]] = ..., upgrade_without: _Optional[_Union[UpgradeWithout, _Mapping]] = ..., counter_add: _Optional[_Union[CounterAdd, _Mapping]] = ..., counter_get: _Optional[_Union[CounterGet, _Mapping]] = ..., counter_set: _Optional[_Union[CounterSet, _Mapping]] = ..., decimal_add: _Optional[_Union[DecimalAdd, _Mapping]] = ..., hash_set: _Optional[_Union[HashSet, _Mapping]] = ..., hash_get: _Optional[_Union[HashGet, _Mapping]] = ..., hash_get_all: _Optional[_Union[HashGetAll, _Mapping]] = ..., hash_delete: _Optional[_Union[HashDelete, _Mapping]] = ..., hash_exists: _Optional[_Union[HashExists, _Mapping]] = ..., hash_len: _Optional[_Union[HashLen, _Mapping]] = ..., hash_add: _Optional[_Union[HashAdd, _Mapping]] = ..., hash_scan: _Optional[_Union[HashScan, _Mapping]] = ..., hash_names: _Optional[_Union[HashNames, _Mapping]] = ..., hash_random: _Optional[_Union[HashRandom, _Mapping]] = ..., hash_expire: _Optional[_Union[HashExpire, _Mapping]] = ..., hash_ttl: _Optional[_Union[HashTtl, _Mapping]] = ..., list_push: _Optional[_Union[ListPush, _Mapping]] = ..., list_pop: _Optional[_Union[ListPop, _Mapping]] = ..., list_range: _Optional[_Union[ListRange, _Mapping]] = ..., list_index: _Optional[_Union[ListIndex, _Mapping]] = ..., list_set: _Optional[_Union[ListSet, _Mapping]] = ..., list_len: _Optional[_Union[ListLen, _Mapping]] = ..., list_insert: _Optional[_Union[ListInsert, _Mapping]] = ..., list_remove: _Optional[_Union[ListRemove, _Mapping]] = ..., list_trim: _Optional[_Union[ListTrim, _Mapping]] = ..., list_move: _Optional[_Union[ListMove, _Mapping]] = ..., set_add: _Optional[_Union[SetAdd, _Mapping]] = ..., set_remove: _Optional[_Union[SetRemove, _Mapping]] = ..., set_has: _Optional[_Union[SetHas, _Mapping]] = ..., set_members: _Optional[_Union[SetMembers, _Mapping]] = ..., set_len: _Optional[_Union[SetLen, _Mapping]] = ..., set_pop: _Optional[_Union[SetPop, _Mapping]] = ..., set_random: _Optional[_Union[SetRandom, _Mapping]] = ..., set_combine: _Optional[_Union[SetCombine, _Mapping]] = ..., zset_add: _Optional[_Union[ZSetAdd, _Mapping]] = ..., zset_remove: _Optional[_Union[ZSetRemove, _Mapping]] = ..., zset_score: _Optional[_Union[ZSetScore, _Mapping]] = ..., zset_rank: _Optional[_Union[ZSetRank, _Mapping]] = ..., zset_range: _Optional[_Union[ZSetRange, _Mapping]] = ..., zset_count: _Optional[_Union[ZSetCount, _Mapping]] = ..., zset_pop: _Optional[_Union[ZSetPop, _Mapping]] = ..., zset_remove_range: _Optional[_Union[ZSetRemoveRange, _Mapping]] = ..., zset_combine: _Optional[_Union[ZSetCombine, _Mapping]] = ..., zset_random: _Optional[_Union[ZSetRandom, _Mapping]] = ..., sort: _Optional[_Union[Sort, _Mapping]] = ..., stream_add: _Optional[_Union[StreamAdd, _Mapping]] = ..., stream_trim: _Optional[_Union[StreamTrim, _Mapping]] = ..., stream_delete: _Optional[_Union[StreamDelete, _Mapping]] = ..., stream_len: _Optional[_Union[StreamLen, _Mapping]] = ..., stream_range: _Optional[_Union[StreamRange, _Mapping]] = ..., stream_read: _Optional[_Union[StreamRead, _Mapping]] = ..., stream_set: _Optional[_Union[StreamSet, _Mapping]] = ..., stream_info: _Optional[_Union[StreamInfo, _Mapping]] = ..., stream_dump: _Optional[_Union[StreamDump, _Mapping]] = ..., stream_load: _Optional[_Union[StreamLoad, _Mapping]] = ..., group_set: _Optional[_Union[GroupSet, _Mapping]] = ..., group_consumer: _Optional[_Union[GroupConsumer, _Mapping]] = ..., group_read: _Optional[_Union[GroupRead, _Mapping]] = ..., group_ack: _Optional[_Union[GroupAck, _Mapping]] = ..., group_claim: _Optional[_Union[GroupClaim, _Mapping]] = ..., group_pending: _Optional[_Union[GroupPending, _Mapping]] = ..., bits: _Optional[_Union[Bits, _Mapping]] = ..., bits_get: _Optional[_Union[BitsGet, _Mapping]] = ..., bit_count: _Optional[_Union[BitCount, _Mapping]] = ..., bit_find: _Optional[_Union[BitFind, _Mapping]] = ..., bit_combine: _Optional[_Union[BitCombine, _Mapping]] = ..., hll_add: _Optional[_Union[HllAdd, _Mapping]] = ..., hll_count: _Optional[_Union[HllCount, _Mapping]] = ..., hll_merge: _Optional[_Union[HllMerge, _Mapping]] = ..., geo_add: _Optional[_Union[GeoAdd, _Mapping]] = ..., geo_get: _Optional[_Union[GeoGet, _Mapping]] = ..., geo_search: _Optional[_Union[GeoSearch, _Mapping]] = ..., dump: _Optional[_Union[Dump, _Mapping]] = ..., restore: _Optional[_Union[Restore, _Mapping]] = ..., limiter_acquire: _Optional[_Union[LimiterAcquire, _Mapping]] = ..., txn: _Optional[_Union[Txn, _Mapping]] = ..., compact: _Optional[_Union[Compact, _Mapping]] = ..., key_history: _Optional[_Union[KeyHistory, _Mapping]] = ..., digest: _Optional[_Union[Digest, _Mapping]] = ..., revision_at: _Optional[_Union[RevisionAt, _Mapping]] = ..., history_hold: _Optional[_Union[HistoryHold, _Mapping]] = ..., session_open: _Optional[_Union[SessionOpen, _Mapping]] = ..., session_renew: _Optional[_Union[SessionRenew, _Mapping]] = ..., session_close: _Optional[_Union[SessionClose, _Mapping]] = ..., session_cancel: _Optional[_Union[SessionCancel, _Mapping]] = ..., session_park: _Optional[_Union[SessionPark, _Mapping]] = ..., lease_grant: _Optional[_Union[LeaseGrant, _Mapping]] = ..., lease_revoke: _Optional[_Union[LeaseRevoke, _Mapping]] = ..., lease_keep_alive: _Optional[_Union[LeaseKeepAlive, _Mapping]] = ..., lease_info: _Optional[_Union[LeaseInfo, _Mapping]] = ..., lease_list: _Optional[_Union[LeaseList, _Mapping]] = ..., watch: _Optional[_Union[Watch, _Mapping]] = ..., publish: _Optional[_Union[Publish, _Mapping]] = ..., subscribe: _Optional[_Union[Subscribe, _Mapping]] = ..., topic_list: _Optional[_Union[TopicList, _Mapping]] = ..., subscribers: _Optional[_Union[Subscribers, _Mapping]] = ..., subscribers_set: _Optional[_Union[SubscribersSet, _Mapping]] = ..., backup: _Optional[_Union[Backup, _Mapping]] = ..., snapshot_now: _Optional[_Union[SnapshotNow, _Mapping]] = ..., backup_resume: _Optional[_Union[BackupResume, _Mapping]] = ..., log_read: _Optional[_Union[LogRead, _Mapping]] = ..., login: _Optional[_Union[Login, _Mapping]] = ..., who_am_i: _Optional[_Union[WhoAmI, _Mapping]] = ..., auth_set: _Optional[_Union[AuthSet, _Mapping]] = ..., user_set: _Optional[_Union[UserSet, _Mapping]] = ..., user_delete: _Optional[_Union[UserDelete, _Mapping]] = ..., user_list: _Optional[_Union[UserList, _Mapping]] = ..., role_set: _Optional[_Union[RoleSet, _Mapping]] = ..., role_delete: _Optional[_Union[RoleDelete, _Mapping]] = ..., role_list: _Optional[_Union[RoleList, _Mapping]] = ..., quota_set: _Optional[_Union[QuotaSet, _Mapping]] = ..., quota_list: _Optional[_Union[QuotaList, _Mapping]] = ..., auth_report: _Optional[_Union[AuthReport, _Mapping]] = ..., usage_report: _Optional[_Union[UsageReport, _Mapping]] = ..., protect: _Optional[_Union[Protect, _Mapping]] = ..., protect_list: _Optional[_Union[ProtectList, _Mapping]] = ..., script: _Optional[_Union[Script, _Mapping]] = ..., script_read: _Optional[_Union[Script, _Mapping]] = ..., script_load: _Optional[_Union[ScriptLoad, _Mapping]] = ..., script_exists: _Optional[_Union[ScriptExists, _Mapping]] = ..., script_flush: _Optional[_Union[ScriptFlush, _Mapping]] = ..., library_load: _Optional[_Union[LibraryLoad, _Mapping]] = ..., library_delete: _Optional[_Union[LibraryDelete, _Mapping]] = ..., library_list: _Optional[_Union[LibraryList, _Mapping]] = ..., shard_get: _Optional[_Union[ShardGet, _Mapping]] = ..., shard_set: _Optional[_Union[ShardSet, _Mapping]] = ..., shard_report: _Optional[_Union[ShardReport, _Mapping]] = ..., move_step: _Optional[_Union[MoveStep, _Mapping]] = ..., move_read: _Optional[_Union[MoveRead, _Mapping]] = ..., move_write: _Optional[_Union[MoveWrite, _Mapping]] = ..., link_publish: _Optional[_Union[LinkPublish, _Mapping]] = ..., link_read: _Optional[_Union[LinkRead, _Mapping]] = ..., link_hello: _Optional[_Union[LinkHello, _Mapping]] = ..., link_report: _Optional[_Union[LinkReport, _Mapping]] = ...) -> None: ...
 
 class Restore(_message.Message):
     __slots__ = ["content", "continues", "if_absent", "key", "tail", "ttl_ms", "until_ms"]
@@ -3203,7 +3323,7 @@ class ShardReportResult(_message.Message):
     def __init__(self, refusals: _Optional[_Iterable[_Union[ShardRefusal, _Mapping]]] = ..., others: _Optional[int] = ...) -> None: ...
 
 class ShardSet(_message.Message):
-    __slots__ = ["add", "at_bootstrap", "by_controller", "handovers_below", "hints", "homes", "init", "join", "leave", "mode", "remove", "repair", "replace", "shard", "sharded_id"]
+    __slots__ = ["add", "at_bootstrap", "by_controller", "handovers_below", "hints", "homes", "init", "join", "leave", "link_fence", "link_keep", "link_offer", "link_on", "link_replaced", "mode", "remove", "repair", "replace", "shard", "sharded_id"]
     ADD_FIELD_NUMBER: _ClassVar[int]
     AT_BOOTSTRAP_FIELD_NUMBER: _ClassVar[int]
     BY_CONTROLLER_FIELD_NUMBER: _ClassVar[int]
@@ -3213,6 +3333,11 @@ class ShardSet(_message.Message):
     INIT_FIELD_NUMBER: _ClassVar[int]
     JOIN_FIELD_NUMBER: _ClassVar[int]
     LEAVE_FIELD_NUMBER: _ClassVar[int]
+    LINK_FENCE_FIELD_NUMBER: _ClassVar[int]
+    LINK_KEEP_FIELD_NUMBER: _ClassVar[int]
+    LINK_OFFER_FIELD_NUMBER: _ClassVar[int]
+    LINK_ON_FIELD_NUMBER: _ClassVar[int]
+    LINK_REPLACED_FIELD_NUMBER: _ClassVar[int]
     MODE_FIELD_NUMBER: _ClassVar[int]
     REMOVE_FIELD_NUMBER: _ClassVar[int]
     REPAIR_FIELD_NUMBER: _ClassVar[int]
@@ -3228,21 +3353,40 @@ class ShardSet(_message.Message):
     init: HomePrefixes
     join: HomePrefixes
     leave: bool
+    link_fence: bytes
+    link_keep: bytes
+    link_offer: bytes
+    link_on: bool
+    link_replaced: int
     mode: ShardMode
     remove: int
     repair: bytes
     replace: Shard
     shard: int
     sharded_id: int
-    def __init__(self, sharded_id: _Optional[int] = ..., shard: _Optional[int] = ..., init: _Optional[_Union[HomePrefixes, _Mapping]] = ..., join: _Optional[_Union[HomePrefixes, _Mapping]] = ..., mode: _Optional[_Union[ShardMode, str]] = ..., homes: _Optional[_Union[HomePrefixes, _Mapping]] = ..., hints: _Optional[_Union[ShardMap, _Mapping]] = ..., add: _Optional[_Union[Shard, _Mapping]] = ..., replace: _Optional[_Union[Shard, _Mapping]] = ..., remove: _Optional[int] = ..., leave: _Optional[bool] = ..., repair: _Optional[bytes] = ..., at_bootstrap: _Optional[bool] = ..., by_controller: _Optional[bool] = ..., handovers_below: _Optional[int] = ...) -> None: ...
+    def __init__(self, sharded_id: _Optional[int] = ..., shard: _Optional[int] = ..., init: _Optional[_Union[HomePrefixes, _Mapping]] = ..., join: _Optional[_Union[HomePrefixes, _Mapping]] = ..., mode: _Optional[_Union[ShardMode, str]] = ..., homes: _Optional[_Union[HomePrefixes, _Mapping]] = ..., hints: _Optional[_Union[ShardMap, _Mapping]] = ..., add: _Optional[_Union[Shard, _Mapping]] = ..., replace: _Optional[_Union[Shard, _Mapping]] = ..., remove: _Optional[int] = ..., leave: _Optional[bool] = ..., repair: _Optional[bytes] = ..., at_bootstrap: _Optional[bool] = ..., link_offer: _Optional[bytes] = ..., link_keep: _Optional[bytes] = ..., link_on: _Optional[bool] = ..., link_replaced: _Optional[int] = ..., link_fence: _Optional[bytes] = ..., by_controller: _Optional[bool] = ..., handovers_below: _Optional[int] = ...) -> None: ...
+
+class ShardSpace(_message.Message):
+    __slots__ = ["evictable", "held", "keys", "limit"]
+    EVICTABLE_FIELD_NUMBER: _ClassVar[int]
+    HELD_FIELD_NUMBER: _ClassVar[int]
+    KEYS_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    evictable: int
+    held: int
+    keys: int
+    limit: int
+    def __init__(self, limit: _Optional[int] = ..., held: _Optional[int] = ..., keys: _Optional[int] = ..., evictable: _Optional[int] = ...) -> None: ...
 
 class ShardState(_message.Message):
-    __slots__ = ["controller_ago_ms", "counting", "handovers", "hidden_keys", "home_prefixes", "machine_version", "map", "mode", "move", "needs_repair", "records", "self", "sharded_id", "slot_bytes", "slot_keys", "slot_leased_keys", "states"]
+    __slots__ = ["controller_ago_ms", "counting", "handovers", "hidden_keys", "home_prefixes", "is_linked", "link_secrets", "machine_version", "map", "mode", "move", "needs_repair", "records", "self", "sharded_id", "slot_bytes", "slot_keys", "slot_leased_keys", "space", "states"]
     CONTROLLER_AGO_MS_FIELD_NUMBER: _ClassVar[int]
     COUNTING_FIELD_NUMBER: _ClassVar[int]
     HANDOVERS_FIELD_NUMBER: _ClassVar[int]
     HIDDEN_KEYS_FIELD_NUMBER: _ClassVar[int]
     HOME_PREFIXES_FIELD_NUMBER: _ClassVar[int]
+    IS_LINKED_FIELD_NUMBER: _ClassVar[int]
+    LINK_SECRETS_FIELD_NUMBER: _ClassVar[int]
     MACHINE_VERSION_FIELD_NUMBER: _ClassVar[int]
     MAP_FIELD_NUMBER: _ClassVar[int]
     MODE_FIELD_NUMBER: _ClassVar[int]
@@ -3254,12 +3398,15 @@ class ShardState(_message.Message):
     SLOT_BYTES_FIELD_NUMBER: _ClassVar[int]
     SLOT_KEYS_FIELD_NUMBER: _ClassVar[int]
     SLOT_LEASED_KEYS_FIELD_NUMBER: _ClassVar[int]
+    SPACE_FIELD_NUMBER: _ClassVar[int]
     STATES_FIELD_NUMBER: _ClassVar[int]
     controller_ago_ms: int
     counting: bool
     handovers: int
     hidden_keys: int
     home_prefixes: _containers.RepeatedScalarFieldContainer[bytes]
+    is_linked: bool
+    link_secrets: bytes
     machine_version: int
     map: ShardMap
     mode: ShardMode
@@ -3271,8 +3418,9 @@ class ShardState(_message.Message):
     slot_bytes: _containers.RepeatedScalarFieldContainer[int]
     slot_keys: _containers.RepeatedScalarFieldContainer[int]
     slot_leased_keys: _containers.RepeatedScalarFieldContainer[int]
+    space: ShardSpace
     states: bytes
-    def __init__(_self, mode: _Optional[_Union[ShardMode, str]] = ..., sharded_id: _Optional[int] = ..., self: _Optional[_Union[Shard, _Mapping]] = ..., home_prefixes: _Optional[_Iterable[bytes]] = ..., states: _Optional[bytes] = ..., map: _Optional[_Union[ShardMap, _Mapping]] = ..., move: _Optional[_Union[Move, _Mapping]] = ..., records: _Optional[_Iterable[_Union[MoveRecord, _Mapping]]] = ..., handovers: _Optional[int] = ..., needs_repair: _Optional[bool] = ..., counting: _Optional[bool] = ..., hidden_keys: _Optional[int] = ..., controller_ago_ms: _Optional[int] = ..., machine_version: _Optional[int] = ..., slot_keys: _Optional[_Iterable[int]] = ..., slot_bytes: _Optional[_Iterable[int]] = ..., slot_leased_keys: _Optional[_Iterable[int]] = ...) -> None: ...
+    def __init__(_self, mode: _Optional[_Union[ShardMode, str]] = ..., sharded_id: _Optional[int] = ..., self: _Optional[_Union[Shard, _Mapping]] = ..., home_prefixes: _Optional[_Iterable[bytes]] = ..., states: _Optional[bytes] = ..., map: _Optional[_Union[ShardMap, _Mapping]] = ..., move: _Optional[_Union[Move, _Mapping]] = ..., records: _Optional[_Iterable[_Union[MoveRecord, _Mapping]]] = ..., handovers: _Optional[int] = ..., needs_repair: _Optional[bool] = ..., counting: _Optional[bool] = ..., hidden_keys: _Optional[int] = ..., controller_ago_ms: _Optional[int] = ..., machine_version: _Optional[int] = ..., slot_keys: _Optional[_Iterable[int]] = ..., slot_bytes: _Optional[_Iterable[int]] = ..., slot_leased_keys: _Optional[_Iterable[int]] = ..., is_linked: _Optional[bool] = ..., link_secrets: _Optional[bytes] = ..., space: _Optional[_Union[ShardSpace, _Mapping]] = ...) -> None: ...
 
 class SnapshotNow(_message.Message):
     __slots__ = []

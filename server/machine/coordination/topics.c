@@ -454,12 +454,13 @@ void kv_topics_publish_transient(struct kv_topics *topics,
         .topic = kv_slice_of(transient->bytes, name.size),
         .payload = kv_slice_of(transient->bytes + name.size, payload.size),
         .is_sharded = message->is_sharded,
+        .is_stray = message->is_stray,
     };
     transient->floor_before = topics->floor;
     transient->next = topics->transients;
     topics->transients = transient;
     topics->new_revision = revision;
-    if (!message->is_sharded) {
+    if (!message->is_sharded && !message->is_stray) {
         topics->floor = transient->message.position;
     }
 }

@@ -29,6 +29,7 @@ struct kv_topic_message {
     struct kv_slice topic; /* borrowed for the call */
     struct kv_slice payload;
     bool is_sharded; /* only for SSUBSCRIBE of redis */
+    bool is_stray;   /* outside the slot of its transaction or script: only for clients of redis */
 };
 /* A message for a topic to keep. */
 struct kv_kept_message {

@@ -137,8 +137,9 @@ int kv_machine_topics_read(const struct kv_machine *machine,
     }
     begin_walk(&machine->topics, query, start, &walk);
     for (; (record = walk_get(&walk)); walk_next(&walk)) {
-        const struct kv_topic_message message = {
-            kv_message_position(record), kv_message_topic(record), kv_record_value(record), false};
+        const struct kv_topic_message message = {.position = kv_message_position(record),
+                                                 .topic = kv_message_topic(record),
+                                                 .payload = kv_record_value(record)};
         const size_t bytes = message.topic.size + message.payload.size;
 
         if (is_tired(&walk)) {

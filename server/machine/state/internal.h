@@ -70,6 +70,7 @@ struct kv_machine {
     unsigned routed_slot;      /* ... and the slot of its scripts (commands/shards/slots.c) */
     size_t count_per_entry;    /* keys, for new quotas and shards; tests lower it */
     size_t records_per_piece;  /* of a move; tests lower it */
+    int64_t move_late_ms;      /* by which a move may extend a deadline; tests lower it */
     size_t sweep_per_entry;    /* keys of slots that are away; tests lower it */
     /* kv_machine_on_wake(); may be NULL. */
     void (*wake)(void *arg, void *tag, Kv__Reply *reply);

@@ -22,6 +22,7 @@ struct kv_node_shards {
     struct kv_slot_set lost;
     uint64_t release_ms; /* no held op is due earlier; 0: all are due */
     uint64_t n_held;     /* ever */
+    uint64_t slowed_ns;  /* when the next write to a leaving slot may go */
 };
 
 /* --- follow.c --- */
@@ -65,7 +66,7 @@ int kv_node_check_subscription(struct kv_node *node,
 /* --- hold.c --- */
 /* Holds an op that would get this refusal, if a move is about to bring its slot. */
 bool kv_node_hold(struct kv_node *node, struct kv_op *op, const struct kv_refusal *refusal);
-/* Holds a write that must not pass the held ones of its connection. */
+/* Holds a write that a move slows, or that must not pass the held ones of its connection. */
 bool kv_node_hold_in_order(struct kv_node *node, struct kv_op *op);
 /* Releases the ops that are due. Precedes the reads of a turn. */
 void kv_node_holds_turn(struct kv_node *node);

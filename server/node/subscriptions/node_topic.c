@@ -188,7 +188,7 @@ void kv_topic_published(void *arg, const struct kv_topic_message *message, bool 
 
     (void)last;
     kv_channels_published(node, message);
-    if (groups->names.n == 0 || message->is_sharded) {
+    if (groups->names.n == 0 || message->is_sharded || message->is_stray) {
         return;
     }
     group = kv_topic_group_find(groups, message->topic, false);

@@ -102,12 +102,15 @@ count_message(struct kv_machine *machine, const Kv__Publish *command, struct kv_
     return status;
 }
 
-static int
-publish_transient(struct kv_machine *machine, const Kv__Publish *command, struct kv_answer *answer)
+static int publish_transient(struct kv_machine *machine,
+                             const Kv__Publish *command,
+                             bool is_stray,
+                             struct kv_answer *answer)
 {
     const struct kv_topic_message message = {.topic = kv_slice_of_proto(command->topic),
                                              .payload = kv_slice_of_proto(command->payload),
-                                             .is_sharded = command->sharded};
+                                             .is_sharded = command->sharded,
+                                             .is_stray = is_stray};
     const int status = count_message(machine, command, answer);
 
     if (status == 0) {
@@ -160,6 +163,7 @@ publish_kept(struct kv_machine *machine, const Kv__Publish *command, struct kv_a
 int kv_run_publish(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
 {
     const Kv__Publish *command = request->publish;
+    const bool is_stray = machine->store.shards && kv_slots_is_stray(machine, request);
     uint64_t n_receivers = 0;
     int status = command->counts ? kv_count_receivers(machine, command, answer, &n_receivers) : 0;
 
@@ -167,9 +171,9 @@ int kv_run_publish(struct kv_machine *machine, const Kv__Request *request, struc
         return status;
     }
     kv_cover_assert(&machine->store.cover, kv_slice_of_proto(command->topic), KV_TOUCH_PUBLISH);
-    status = kv_machine_keeps_message(machine, command)
+    status = !is_stray && kv_machine_keeps_message(machine, command)
                  ? publish_kept(machine, command, answer)
-                 : publish_transient(machine, command, answer);
+                 : publish_transient(machine, command, is_stray, answer);
     if (status != 0) {
         return status;
     }

@@ -119,6 +119,13 @@ static int check_route(const struct check *check,
     return 0;
 }
 
+static struct kv_route route_of(const struct kv_shard_table *table, const Kv__Request *request)
+{
+    return request->command_case == KV__REQUEST__COMMAND_TXN && kv_slots_share_messages(table)
+               ? kv_linked_txn_slot(&table->homes, request)
+               : kv_command_slot(&table->homes, request);
+}
+
 /* Validation has bounded the depth. */
 static int check_request(struct check *check, const Kv__Request *request)
 {
@@ -135,7 +142,7 @@ static int check_request(struct check *check, const Kv__Request *request)
         }
         return status;
     }
-    route = kv_command_slot(&check->table->homes, request);
+    route = route_of(check->table, request);
     return route.kind == KV_ROUTE_LISTED ? kv_command_needs(request, check_listed, check)
                                          : check_route(check, request->command_case, &route);
 }
@@ -215,11 +222,11 @@ void kv_slots_enter(struct kv_machine *machine, const Kv__Request *request)
     machine->routed_slot = NOT_ROUTED_YET;
 }
 
-/* Only a request with a script comes here, so no other one is folded twice. */
-static unsigned routed_slot(struct kv_machine *machine, const struct kv_homes *homes)
+/* Only a request with a script or a message comes here, so no other one is folded twice. */
+static unsigned routed_slot(struct kv_machine *machine)
 {
     if (machine->routed_slot == NOT_ROUTED_YET) {
-        const struct kv_route route = kv_command_slot(homes, machine->routed);
+        const struct kv_route route = route_of(machine->store.shards->table, machine->routed);
 
         machine->routed_slot = route.kind == KV_ROUTE_SLOT  ? route.slot
                                : route.kind == KV_ROUTE_ANY ? NO_SLOT_YET
@@ -228,15 +235,26 @@ static unsigned routed_slot(struct kv_machine *machine, const struct kv_homes *h
     return machine->routed_slot;
 }
 
+bool kv_slots_is_stray(struct kv_machine *machine, const Kv__Request *publish)
+{
+    const struct kv_shard_table *table = machine->store.shards->table;
+    const struct kv_slice name = kv_slice_of_proto(publish->publish->topic);
+
+    return publish != machine->routed && kv_slots_share_messages(table) &&
+           kv_message_is_plain(publish->publish) && routed_slot(machine) < KV_ALL_SLOTS &&
+           routed_slot(machine) != kv_slot_of(&table->homes, name) && !kv_channel_is_local(name);
+}
+
 int kv_slots_check_call(struct kv_machine *machine,
                         const Kv__Request *call,
                         struct kv_refusal *refusal)
 {
     const struct check check = check_of_caller(machine, refusal);
-    const unsigned slot = routed_slot(machine, &check.table->homes);
+    const unsigned slot = routed_slot(machine);
     struct kv_route route = kv_operation_slot(&check.table->homes, call);
 
-    if (slot == REPORTED || route.kind == KV_ROUTE_ANY) {
+    if (slot == REPORTED || route.kind == KV_ROUTE_ANY ||
+        (call->command_case == KV__REQUEST__COMMAND_PUBLISH && kv_slots_is_stray(machine, call))) {
         return 0;
     }
     if (route.kind == KV_ROUTE_SLOT && slot == NO_SLOT_YET) {

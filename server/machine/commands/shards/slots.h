@@ -49,6 +49,15 @@ void kv_machine_on_slot_trial(struct kv_machine *machine, kv_slot_trial_fn fn, v
  * example may be empty. Not while a command has paused. */
 void kv_machine_find_outside_home(struct kv_machine *machine, kv_slot_trial_fn fn, void *arg);
 
+enum { KV_LINK_MESSAGES_MAX = 1024 }; /* of a LinkPublish */
+
+/* Tells whether plain pub/sub spans the shards. Takes NULL. */
+static inline bool kv_slots_share_messages(const struct kv_shard_table *table)
+{
+    return kv_shard_table_is_on(table) && table->is_linked && table->number != 0 &&
+           !table->needs_repair;
+}
+
 /* As kv_check_range(), for a command whose range may list slots. Pure. */
 int kv_check_listed_range(const Kv__KeyRange *range,
                           const struct kv_machine_settings *settings,
@@ -65,5 +74,7 @@ void kv_slots_enter(struct kv_machine *machine, const Kv__Request *request);
 int kv_slots_check_call(struct kv_machine *machine,
                         const Kv__Request *call,
                         struct kv_refusal *refusal) KV_MUST_CHECK;
+/* Tells whether a Publish lies outside the slot of its transaction or script. */
+bool kv_slots_is_stray(struct kv_machine *machine, const Kv__Request *publish);
 
 #endif
