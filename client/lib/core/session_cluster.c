@@ -1,5 +1,5 @@
 /* Which cluster the client belongs to. It follows a successor of that cluster, and refuses all
- * others. The rules CL1 to CL5 are in docs/internals/client.md. */
+ * others. The rules CL1 to CL6 are in docs/internals/client.md. */
 #include "client/lib/core/keeper.h"
 #include "client/lib/core/session_internal.h"
 #include "client/lib/shards/router.h"
@@ -8,7 +8,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-static const char was_restored[] = "the cluster was restored";
+enum { SHARDS_VERSION = 11 }; /* of the machine: an older node is no shard */
 
 static bool has_same_lineage(uint64_t cluster_id, uint64_t other_id)
 {
@@ -29,17 +29,44 @@ static bool is_successor(const struct kv_session *session, const Kv__HelloReply 
            hello->restored_revision > 0 && hello->restored_revision > session->known_revision;
 }
 
-static void leave_predecessor(struct kv_session *session)
+static bool is_better_shard(const struct kv_session *session, const Kv__HelloReply *hello)
 {
-    kv_keeper_end_locks(session->keeper);
+    const struct kv_binding *binding = &session->binding;
+
+    return session == session->outer && !binding->is_firm &&
+           (binding->is_leaderless || session->current == KV_SESSION_NONE) &&
+           session->cluster_id != 0 && hello->cluster_id != session->cluster_id &&
+           hello->shard_mode == KV__SHARD_MODE__SHARDS_ON && hello->shard != 0 &&
+           hello->leader_id != 0 &&
+           (binding->sharded_id == 0 || binding->sharded_id == hello->sharded_id);
+}
+
+static void note_binding(struct kv_session *session, const Kv__HelloReply *hello)
+{
+    struct kv_binding *binding = &session->binding;
+
+    if (session != session->outer || session->is_direct ||
+        hello->machine_version < SHARDS_VERSION ||
+        (hello->leader_id != 0 && hello->shard_mode != KV__SHARD_MODE__SHARDS_ON)) {
+        binding->is_firm = true;
+    }
+    binding->is_leaderless = !binding->is_firm && hello->leader_id == 0;
+    binding->sharded_id = hello->sharded_id;
+}
+
+static void change_cluster(struct kv_session *session, uint64_t cluster_id, const char *why)
+{
+    session->cluster_id = cluster_id;
+    session->known_revision = -1;
     for (unsigned i = 0; i < session->n_endpoints; i++) {
         struct kv_endpoint *endpoint = &session->endpoints[i];
 
         if (endpoint->state == KV_LINK_READY || endpoint->state == KV_LINK_DRAINING) {
-            kv_endpoint_lose(session, session->now_ns, endpoint, was_restored);
+            kv_endpoint_lose(session, session->now_ns, endpoint, why);
         }
-        /* The successor may give the same id to another node. */
+        /* The next cluster may give the same id to another node. */
         endpoint->node_id = 0;
+        endpoint->is_member = false;
     }
     for (size_t i = 0; i < session->n_slots; i++) {
         struct kv_request *request = session->slots[i];
@@ -49,7 +76,7 @@ static void leave_predecessor(struct kv_session *session)
                                  request,
                                  KV_OUTCOME_UNKNOWN,
                                  "%s before the answer: it may or may not have been done",
-                                 was_restored);
+                                 why);
         }
     }
 }
@@ -87,8 +114,10 @@ int kv_session_check_cluster(struct kv_session *session,
                              struct kv_error *ret_error)
 {
     if (follows_restores(session) && is_successor(session, hello)) {
-        session->cluster_id = hello->cluster_id;
-        leave_predecessor(session);
+        kv_keeper_end_locks(session->keeper);
+        change_cluster(session, hello->cluster_id, "the cluster was restored");
+    } else if (is_better_shard(session, hello)) {
+        change_cluster(session, hello->cluster_id, "the client left a shard without a leader");
     }
     if (kv_router_on_hello(session, endpoint, hello, ret_error) < 0) {
         return ret_error->status;
@@ -104,11 +133,16 @@ int kv_session_check_cluster(struct kv_session *session,
     if (hello->cluster_id != 0 && hello->restored_revision > session->known_revision) {
         session->known_revision = hello->restored_revision;
     }
+    if (hello->cluster_id != 0) {
+        note_binding(session, hello);
+    }
     return 0;
 }
 
 void kv_session_ask_cluster(struct kv_session *session, struct kv_endpoint *endpoint)
 {
+    session->binding.is_firm = true;
+    session->binding.is_leaderless = false;
     if (session->known_revision < 0 && endpoint->node_id != 0) {
         (void)kv_endpoint_ask_status(session, endpoint);
     }

@@ -211,6 +211,15 @@ struct kv_no_space_listener {
     uint64_t quiet_until_ns;
 };
 
+/* Until a node has served the client, it may still change to another shard (CL6). */
+struct kv_binding {
+    bool is_firm;
+    bool is_leaderless; /* the last hello named no leader */
+    uint64_t sharded_id;
+    uint64_t hold_until_ns; /* requests wait so long for the hellos of the other endpoints */
+    uint64_t greet_at_ns;   /* all given endpoints are connected again; 0: they never were */
+};
+
 struct kv_session {
     struct kv_session *outer; /* the one that the program has opened; may be this one */
     struct kv_router *router; /* of the outer session; NULL until it meets shards */
@@ -251,6 +260,7 @@ struct kv_session {
     struct kv_no_space_listener no_space;
     struct kv_once once;
     struct kv_search search;
+    struct kv_binding binding;
     struct kv_session_login login;
     struct kv_arena arena;
 };
@@ -468,7 +478,7 @@ int kv_session_check_cluster(struct kv_session *session,
                              struct kv_endpoint *endpoint,
                              const Kv__HelloReply *hello,
                              struct kv_error *ret_error) KV_MUST_CHECK;
-/* Asks a node that has served a request for what its hello could not tell. */
+/* Notes that a node has served a request, and asks it for what its hello could not tell. */
 void kv_session_ask_cluster(struct kv_session *session, struct kv_endpoint *endpoint);
 void kv_session_learn_cluster(struct kv_session *session, const Kv__StatusResult *status);
 /* Returns an endpoint of another cluster, or NULL. */

@@ -1,6 +1,7 @@
 /* Connections: which endpoint to use, and what happens when one is lost, closing or silent. */
 #include "client/lib/core/session_internal.h"
 #include "client/lib/shards/router.h"
+#include "common/math/min_max.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -407,6 +408,29 @@ static void connect_any(struct kv_session *session, uint64_t now_ns)
     (void)kv_session_connect_next(session);
 }
 
+/* Looks for a shard with a leader at all given endpoints (CL6). */
+static void connect_given(struct kv_session *session, uint64_t now_ns)
+{
+    const uint64_t round_ns = KV_CLIENT_STALL_MS * KV_NS_PER_MS;
+    const struct kv_request *first = kv_request_first(&session->queue);
+    struct kv_binding *binding = &session->binding;
+
+    if (binding->greet_at_ns == 0) {
+        binding->hold_until_ns =
+            kv_min_u64(now_ns + round_ns, first ? now_ns / 2 + first->deadline_ns / 2 : UINT64_MAX);
+    }
+    if (now_ns >= binding->greet_at_ns) {
+        binding->greet_at_ns = now_ns + round_ns;
+        for (unsigned i = 0; i < session->n_endpoints && !session->endpoints[i].learned; i++) {
+            if (session->endpoints[i].state == KV_LINK_IDLE &&
+                session->endpoints[i].retry_at_ns <= now_ns) {
+                start_connect(session, now_ns, &session->endpoints[i]);
+            }
+        }
+    }
+    kv_session_wake_at(session, binding->greet_at_ns);
+}
+
 static void connect_more(struct kv_session *session, uint64_t now_ns)
 {
     if (kv_credentials_is_barred(session)) {
@@ -424,6 +448,9 @@ static void connect_more(struct kv_session *session, uint64_t now_ns)
     }
     if (!is_usable(session, session->current)) {
         connect_any(session, now_ns);
+    }
+    if (session->binding.is_leaderless) {
+        connect_given(session, now_ns);
     }
 }
 
@@ -470,6 +497,11 @@ static void send_queue(struct kv_session *session, uint64_t now_ns)
     }
     if (session->want != KV_SESSION_NONE && now_ns < session->hold_until_ns) {
         kv_session_wake_at(session, session->hold_until_ns);
+        return;
+    }
+    if (session->binding.is_leaderless && now_ns < session->binding.hold_until_ns &&
+        is_connecting(session)) {
+        kv_session_wake_at(session, session->binding.hold_until_ns);
         return;
     }
     while (kv_request_first(&session->queue) &&

@@ -475,7 +475,7 @@ void kv_credentials_greet(struct kv_session *session)
         if (endpoint->state != KV_LINK_GREETING || !endpoint->login.is_needed) {
             continue;
         }
-        if (session->outer->router && !endpoint->is_member) {
+        if ((session->outer->router || session->binding.is_leaderless) && !endpoint->is_member) {
             /* The address may lead to another shard, which must not see this one's token. */
             forget(&session->login.token);
         }

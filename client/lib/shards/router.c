@@ -214,14 +214,22 @@ static void take_back(struct kv_router *router, struct kv_routed *routed, int st
     request->failures = 0;
 }
 
-/* Parks the requests that wait at the wrong shard, and that cannot have been done there (H8). */
-static void recall(struct kv_router *router)
+/* Parks the requests that wait at the wrong shard, and that cannot have been done there (H8).
+ * cancels_reads: also the reads that a silent shard has got. */
+static void recall(struct kv_router *router, bool cancels_reads)
 {
     KV_DLIST_FOR_EACH (routed, &router->requests, struct kv_routed, link) {
-        const struct kv_request *request = routed->request;
+        struct kv_request *request = routed->request;
+        const struct kv_seat *seat = routed->seat;
+        const bool is_sent = request->state == KV_REQUEST_SENT;
+        const bool is_stuck_read = seat && request->read && !request->had_items && cancels_reads &&
+                                   router->outer->now_ns < seat->troubled_until_ns;
 
-        if (routed->seat && request->state != KV_REQUEST_SENT &&
-            (request->read || !request->maybe_done) && routed->seat != seat_of(router, routed)) {
+        if (seat && (is_sent ? is_stuck_read : request->read || !request->maybe_done) &&
+            seat != seat_of(router, routed)) {
+            if (is_sent) {
+                kv_endpoint_send_cancel(seat->session, request);
+            }
             take_back(router, routed, KV_CLOSED);
         }
     }
@@ -382,7 +390,7 @@ void kv_router_turn_on(struct kv_session *outer)
 
     if (router && (!router->is_on || !router->has_map)) {
         router->is_on = true;
-        recall(router);
+        recall(router, false);
         kv_router_stir(router);
     }
 }
@@ -591,7 +599,9 @@ bool kv_router_on_answer(struct kv_session *session,
     }
     if (answer->reply && kv_status_retry(answer->status) <= KV_RETRY_NEVER) {
         routed->seat->answered_ns = session->now_ns;
-        routed->seat->troubled_until_ns = 0;
+        if (!is_refused) {
+            routed->seat->troubled_until_ns = 0;
+        }
         if (routed->is_probe) {
             router->in_doubt.bits[routed->slot / 8] &= (uint8_t) ~(1u << routed->slot % 8);
         }
@@ -746,7 +756,7 @@ void kv_router_on_timer(struct kv_router *router)
     if (now_ns >= router->wake_ns) {
         router->wake_ns = UINT64_MAX;
         router->is_dirty = true;
-        recall(router);
+        recall(router, router->has_map);
         /* By place: callbacks may submit and cancel. */
         for (size_t i = 0; i < router->n_places; i++) {
             if (router->by_place[i] && is_parked(router->by_place[i])) {

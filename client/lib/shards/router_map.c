@@ -218,7 +218,7 @@ int kv_router_on_hello(struct kv_session *session,
     if (!router) {
         return 0;
     }
-    if (is_foreign(router, hello->cluster_id, hello->sharded_id)) {
+    if (is_foreign(router, hello->leader_id != 0 ? hello->cluster_id : 0, hello->sharded_id)) {
         return kv_error_set(ret_error,
                             KV_WRONG_NODE,
                             "it is shard %u of another sharded cluster (%016" PRIx64
@@ -390,6 +390,7 @@ take_map(struct kv_router *router, const Kv__ShardState *state, struct kv_error 
     take_shards(router, state);
     take_owners(router, state);
     router->has_map = true;
+    router->outer->binding = (struct kv_binding){.is_firm = true};
     if (is_first || memcmp(&homes, &router->homes, sizeof homes) != 0) {
         router->homes = homes;
         kv_router_on_homes(router);
@@ -402,9 +403,14 @@ take_map(struct kv_router *router, const Kv__ShardState *state, struct kv_error 
 static int
 on_state(struct kv_router *router, const struct kv_seat *seat, const Kv__ShardState *state)
 {
-    const int status = take_map(router, state, &router->why);
     const bool is_off = seat->session == router->outer && state->mode == KV__SHARD_MODE__SHARDS_OFF;
+    int status;
 
+    /* RT5: a node that has just started has the state of its snapshot, or none. */
+    if (router->has_map && state->self && state->self->leader_id == 0) {
+        return kv_error_set(&router->why, KV_CLOSED, "the shard that answered has no leader");
+    }
+    status = take_map(router, state, &router->why);
     if (state->mode == KV__SHARD_MODE__SHARDS_OFF && seat == router->shards[KV_HOME_SHARD].seat) {
         /* All other shards are removed. If the node is only behind, MOVED corrects this. */
         memset(router->owners, KV_HOME_SHARD, sizeof router->owners);
@@ -440,10 +446,14 @@ static void on_read(void *arg, const struct kv_session_answer *answer)
 
         kv_error_set(
             &router->why, is_refused ? answer->status : KV_CLOSED, "%s", answer->error->message);
-        seat->troubled_until_ns = session->now_ns + TROUBLED_MS * KV_NS_PER_MS;
         if (is_awaited && (is_refused || (session->impatient && !has_links(session)))) {
             router->refused_id = kv_session_spare_id(session);
         }
+    }
+    if (status < 0) {
+        seat->troubled_until_ns = session->now_ns + TROUBLED_MS * KV_NS_PER_MS;
+    } else {
+        seat->troubled_until_ns = 0;
     }
     seat->ask_at_ns = status < 0 ? session->now_ns + SURVEY_MIN_MS * KV_NS_PER_MS : 0;
     kv_router_stir(router);

@@ -264,6 +264,7 @@ class Endpoint {
 
   #onHello(hello) {
     const { router, login, search, observer, now } = this.session;
+    lineage.preferShard(this.session, hello);
     const objection =
       observer?.checkHello(this.session, hello) ?? lineage.checkHello(this.session, this, hello);
     if (objection) return this.lose(objection);

@@ -1,15 +1,47 @@
 // Which cluster a session belongs to. It follows a successor of that cluster, and refuses all
-// others. The rules CL1 to CL5 are in docs/internals/client.md.
+// others. The rules CL1 to CL6 are in docs/internals/client.md.
 'use strict';
 
 /** The bits of a cluster id that a restore keeps. */
 const LINEAGE_MASK = 0xffffffffn;
-const WAS_RESTORED = 'the cluster was restored';
+const SHARDS_VERSION = 11; // of the machine: an older node is no shard
 
 const hex = (id) => id.toString(16).padStart(16, '0');
 
+/** Until a node has served the session, it may still change to another shard (CL6). */
+class Binding {
+  isFirm = false;
+  isLeaderless = false; // the last hello named no leader
+  shardedId = 0n;
+  holdMs = 0; // requests wait so long for the hellos of the other endpoints
+  greetMs = 0; // all given endpoints are connected again; 0: they never were
+
+  makeFirm() {
+    this.isFirm = true;
+    this.isLeaderless = false;
+  }
+
+  note({ leaderId, machineVersion, shardMode, shardedId }) {
+    if ((leaderId && shardMode !== 'SHARDS_ON') || machineVersion < SHARDS_VERSION) this.makeFirm();
+    this.isLeaderless = !this.isFirm && !leaderId;
+    this.shardedId = shardedId;
+  }
+}
+
+/** Changes to the shard of this hello, if it has a leader and the session's cluster has none. */
+function preferShard(session, { clusterId, leaderId, shard, shardMode, shardedId }) {
+  const { binding, router } = session;
+  if (binding.isFirm || (router.current && !binding.isLeaderless)) return;
+  const serves = shardMode === 'SHARDS_ON' && shard && leaderId;
+  const isOther = ![0n, clusterId].includes(router.clusterId);
+  if (!serves || !isOther || ![0n, shardedId].includes(binding.shardedId)) return;
+  Object.assign(router, { clusterId, knownRevision: -1n });
+  leave(session, 'the client left a shard without a leader');
+}
+
 /** Returns why the session must not use the cluster of this node, or null. */
-function checkHello(session, endpoint, { clusterId, nodeId, restoredRevision }) {
+function checkHello(session, endpoint, hello) {
+  const { clusterId, nodeId, restoredRevision } = hello;
   const { router } = session;
   const ours = router.clusterId || clusterId;
   // The first node bootstraps, or the client lacks a login and gets no answers.
@@ -25,28 +57,31 @@ function checkHello(session, endpoint, { clusterId, nodeId, restoredRevision }) 
         : "another cluster than this client's";
       return `it belongs to cluster ${hex(clusterId)}, ${relation} ${hex(ours)}`;
     }
-    leavePredecessor(session);
+    session.onRestored?.();
+    leave(session, 'the cluster was restored');
   }
+  session.binding.note(hello);
   router.clusterId = clusterId;
   if (restoredRevision > router.knownRevision) router.knownRevision = restoredRevision;
   return null;
 }
 
-function leavePredecessor(session) {
-  session.onRestored?.();
+function leave(session, reason) {
   for (const endpoint of session.router.endpoints) {
-    if (endpoint.isOpen) endpoint.lose(WAS_RESTORED);
-    endpoint.nodeId = 0n; // The successor may give the same id to another node.
+    if (endpoint.isOpen) endpoint.lose(reason);
+    endpoint.nodeId = 0n; // The next cluster may give the same id to another node.
   }
-  const why = `${WAS_RESTORED} before the answer: it may or may not have been done`;
+  const why = `${reason} before the answer: it may or may not have been done`;
   for (const request of [...session.requests]) {
     if (request.isInDoubt) session.fail(request, 'OUTCOME_UNKNOWN', why);
   }
 }
 
-/** Asks a node that has served a request for what its hello could not tell. */
-function ask({ router }, endpoint) {
-  if (router.knownRevision < 0n && endpoint.nodeId) endpoint.ask({ status: {} });
+/** Notes that a node has served a request, and asks it for what its hello could not tell. */
+function ask(session, endpoint) {
+  session.servedMs = endpoint.heardMs;
+  session.binding.makeFirm();
+  if (session.router.knownRevision < 0n && endpoint.nodeId) endpoint.ask({ status: {} });
 }
 
 function learn({ router }, { clusterId, state, revision }) {
@@ -72,4 +107,12 @@ function endForeignStreams(session) {
   }
 }
 
-module.exports = { ask, checkHello, describeForeign, endForeignStreams, learn };
+module.exports = {
+  Binding,
+  ask,
+  checkHello,
+  describeForeign,
+  endForeignStreams,
+  learn,
+  preferShard,
+};

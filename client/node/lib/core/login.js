@@ -92,7 +92,7 @@ class Login {
   greet() {
     for (const endpoint of this.session.router.endpoints) {
       if (endpoint.state !== 'greeting' || !endpoint.login.isNeeded) continue;
-      const secret = this.#choose(!endpoint.isShared);
+      const secret = this.#choose(!endpoint.isShared && !this.session.binding.isLeaderless);
       if (this.#user && !secret) {
         endpoint.lose('the password was refused');
         continue;

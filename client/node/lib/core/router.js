@@ -156,9 +156,24 @@ class Router {
     if (session.login.isBarred) return session.wakeAt(session.login.barredMs);
     if (want?.state === 'idle' && want.retryMs <= session.now) this.#open(want);
     else if (want?.state === 'idle' || want?.state === 'draining') this.want = null;
+    if (session.binding.isLeaderless) this.#connectGiven();
     if (this.current?.isUsable) return;
     if (this.endpoints.some((e) => e.isOpening && !session.isDue(e.overtakeMs))) return;
     this.connectNext();
+  }
+
+  /** Looks for a shard with a leader at all given endpoints (CL6). */
+  #connectGiven() {
+    const { binding, now, requests } = this.session;
+    const [{ deadlineMs }] = requests;
+    binding.holdMs ||= Math.min(now + LIMITS.stallMs, (now + deadlineMs) / 2);
+    if (now >= binding.greetMs) {
+      binding.greetMs = now + LIMITS.stallMs;
+      for (const e of this.endpoints) {
+        if (!e.isLearned && e.state === 'idle' && e.retryMs <= now) this.#open(e);
+      }
+    }
+    this.session.wakeAt(binding.greetMs);
   }
 
   /** Connects to the next idle endpoint that may be tried now, and returns it. */
@@ -181,7 +196,9 @@ class Router {
   send() {
     const { session, current } = this;
     if (!current || current.login.isNeeded) return;
-    if (!current.isUsable && this.endpoints.some((e) => e.isOpening && !e.isLate)) return;
+    const { isLeaderless, holdMs } = session.binding;
+    const wantsOther = !current.isUsable || (isLeaderless && !session.isDue(holdMs));
+    if (wantsOther && this.endpoints.some((e) => e.isOpening && !e.isLate)) return;
     if (this.want && !session.isDue(this.holdMs)) return;
     for (const request of session.queue) {
       if (current.sent.size + current.abandoned >= current.requestsMax) return;

@@ -97,6 +97,8 @@ class Session {
   waiting = new Set(); // back off
   wakeMs = Infinity;
   isClosed = false;
+  servedMs = 0;
+  binding = new lineage.Binding();
   observer = null; // the router of shards
   onRestored = null;
   #timers = new Set();

@@ -12,6 +12,7 @@ const { HOME, HOME_SHARD, NONE, SlotMap, UNKNOWN, needsMap } = require('./slots'
 
 const CHECK_FIRST_MS = 200; // most lost connections are replaced sooner, and need no new map
 const CHECK_MS = 1000; // between the reads of the map while a shard does not answer
+const OVERDUE_MS = 400; // a shard without an answer for so long may have lost its slots
 const FRESH_MS = 10000; // no refusal announces a new home prefix, or the mode off
 const FREE_REDIRECTS = 2; // a move explains so many; later ones back off
 
@@ -23,6 +24,12 @@ function addressesOf({ members, leaderId }) {
 }
 
 const idOf = (session) => session.router.clusterId;
+
+function isOverdue({ now, requests, servedMs }) {
+  const mayBeSilent = (r) => r.isSent && (r.hadItems || r.blockMs || r.lasts);
+  const sinceMs = now - OVERDUE_MS;
+  return servedMs <= sinceMs && [...requests].some((r) => r.sinceMs <= sinceMs && !mayBeSilent(r));
+}
 
 /** Takes requests as a session does. Without shards they go straight to the only session. */
 class Cluster {
@@ -44,6 +51,7 @@ class Cluster {
   #first = 0; // the number of the shard that answered first
   #scout = null; // reads the map wherever it reaches a shard
   #suspects = new Set(); // have failed since the last map
+  #surveyed = 0; // the number of the shard that was last asked because of trouble
   #readMs = 0;
   #checkMs = 0;
   #willCheck = false;
@@ -108,6 +116,7 @@ class Cluster {
       if (addresses.length === 0) return null;
       const session = this.#open(addresses);
       session.router.clusterId = shard.clusterId;
+      session.binding.makeFirm();
       this.#byId.set(shard.clusterId, session);
     }
     return shard ? this.#byId.get(shard.clusterId) : null;
@@ -163,8 +172,11 @@ class Cluster {
   }
 
   /** A connection is ready, and has got no request yet. */
-  onHello(session, { shardMode, shard, shardedId }) {
-    this.#suspects.delete(session);
+  onHello(session, { leaderId, shardMode, shard, shardedId }) {
+    if (leaderId) this.#suspects.delete(session);
+    if (this.isSharded && session === this.seed && !session.binding.isFirm) {
+      this.#byId = new Map([[idOf(session), session]]);
+    }
     if (shardMode !== 'SHARDS_ON' || this.isSharded) return;
     [this.#shardedId, this.#first] = [shardedId, shard];
     if (shardedId && !shard) this.#plain = null;
@@ -207,17 +219,20 @@ class Cluster {
     this.#willCheck = false;
     if (!this.isSharded) return;
     this.#closeUnlisted();
+    for (const session of this.#byId.values()) if (isOverdue(session)) this.#suspects.add(session);
     const waits = [...this.lanes.values()].some((lane) => lane.waiting.length > 0);
     if (this.#suspects.size > 0 || waits || [...this.divisions].some((d) => d.left)) {
+      this.readMap(this.#chooseSource());
       this.#checkMs = this.seed.now + CHECK_MS;
-      this.readMap();
     }
+    const awaitsAnswer = ({ requests }) => [...requests].some((request) => !request.hadItems);
+    if (this.routes.size > 0 || [...this.sessions].some(awaitsAnswer)) this.checkSoon();
   }
 
   freshen() {
     if (!this.map || this.reading.size > 0 || this.seed.now < this.#readMs + FRESH_MS) return;
     this.#readMs = this.seed.now;
-    this.readMap();
+    this.readMap(this.shard(HOME_SHARD));
   }
 
   #sample(values, count) {
@@ -226,12 +241,15 @@ class Cluster {
     return Array.from({ length: Math.min(count, left.length) }, draw);
   }
 
-  /** Prefers a shard that is connected, then one that has not failed, then any address. */
+  /** Returns one shard after the other that has not failed, and then any address. */
   #chooseSource() {
-    const sound = this.#listed.filter((s) => !this.#suspects.has(this.#byId.get(s.clusterId)));
-    const ready = sound.filter((s) => this.#byId.get(s.clusterId)?.router.current?.isUsable);
-    const [chosen] = this.#sample(ready.length > 0 || this.why ? ready : sound, 1);
-    const session = this.shard(chosen?.number);
+    const last = this.seed.now < this.#checkMs + CHECK_MS ? this.#surveyed : 0;
+    const sound = this.#listed
+      .filter((shard) => !this.#suspects.has(this.#byId.get(shard.clusterId)))
+      .map((shard) => shard.number)
+      .sort((a, b) => a - b);
+    this.#surveyed = sound.find((number) => number > last) ?? (this.why ? 0 : (sound[0] ?? 0));
+    const session = this.shard(this.#surveyed);
     if (!session && !this.#scout) {
       const members = this.#sample(this.#listed.flatMap(addressesOf), LIMITS.endpoints / 2);
       this.#scout = this.#open(this.#sample([...members, ...this.#endpoints], LIMITS.endpoints));
@@ -241,7 +259,8 @@ class Cluster {
   }
 
   /** Asks this shard, or any, and returns its session. Hints need no leader. */
-  readMap(session = this.#chooseSource(), serializable = true) {
+  readMap(session, serializable = true) {
+    session ??= this.#chooseSource();
     if (this.reading.has(session)) return session;
     this.reading.add(session);
     const onEnd = (error, reply) => this.#onMap(session, serializable, error, reply);
@@ -254,12 +273,17 @@ class Cluster {
     let suspects = new Set();
     this.reading.delete(source);
     if (this.seed.isClosed) return;
-    // A node that has just started has the mode off, too.
-    const isDoubtful = !error && mayBeOld && reply.shardGet?.mode !== 'SHARDS_ON';
-    if (isDoubtful) return this.readMap(source, false);
-    this.why = error
-      ? `the map of the shards was not read: ${error.message}`
-      : this.#take(source, reply.shardGet ?? {});
+    if (error) {
+      this.why = `the map of the shards was not read: ${error.message}`;
+    } else if (this.map && !reply.shardGet?.self?.leaderId) {
+      // RT5: a node that has just started has the state of its snapshot, or none.
+      this.why = 'the shard that answered has no leader';
+    } else if (mayBeOld && reply.shardGet?.mode !== 'SHARDS_ON') {
+      // A node that is behind says so, too.
+      return this.readMap(source, false);
+    } else {
+      this.why = this.#take(source, reply.shardGet ?? {});
+    }
     if (this.why) {
       this.onTrouble(source);
     } else {
@@ -292,7 +316,14 @@ class Cluster {
     }
     [this.isSharded, this.map, this.#shardedId] = [true, map, state.shardedId];
     this.#readMs = this.seed.now;
+    this.seed.binding.makeFirm();
     const doubted = [source, ...this.#suspects].map(idOf);
+    // RT4: only shard 1 takes another one off the list, or replaces one that answers.
+    for (const [number, shard] of old && state.self.number !== HOME_SHARD ? old.shards : []) {
+      const answers = this.#byId.has(shard.clusterId) && !doubted.includes(shard.clusterId);
+      const isOwn = number === state.self.number || shard.clusterId === state.self.clusterId;
+      if (!isOwn && (answers || !map.shards.has(number))) map.shards.set(number, shard);
+    }
     const trusted = this.#listed.filter((shard) => !doubted.includes(shard.clusterId));
     if (old) map.keep(old, new Set(trusted.map((shard) => shard.number)), state.self?.number);
     if (old && old.shards.get(HOME_SHARD).clusterId !== map.shards.get(HOME_SHARD).clusterId) {

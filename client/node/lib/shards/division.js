@@ -7,9 +7,11 @@ const { ALL, HOME, NONE } = require('./slots');
 /** Returns a MOVED without a reply: the client itself takes a request back. */
 const withdrawn = () => new KvError('MOVED', 'the map names another shard');
 
-/** Ends a request that waits for a connection, unless it may have been done. */
-function withdraw(request) {
-  if (request.isWithoutEffect && !request.isSent) request.session.end(request, withdrawn());
+/** Ends a request that has done nothing. */
+function withdraw({ map }, request) {
+  if (!request.isWithoutEffect || request.hadItems || (request.isSent && !map)) return;
+  if (request.isSent) request.endpoint.abandon(request);
+  request.session.end(request, withdrawn());
 }
 
 const slotIn = (moved) => Math.min(moved.hint?.slot ?? 0, HOME);

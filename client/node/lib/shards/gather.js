@@ -6,24 +6,26 @@ const LIMITS = require('../core/limits');
 const { KvError } = require('../errors');
 const { commandOf, decode, encode } = require('../protocol');
 const { Division, isOutage, late, slotIn, withdraw } = require('./division');
-const { ALL, OF_SCRIPTS, SLOTS, withSlots } = require('./slots');
+const { ALL, HOME_SHARD, OF_SCRIPTS, SLOTS, withSlots } = require('./slots');
 
 const SPARE_KEYS = 32; // beyond a shard's share of a page, since keys do not spread evenly
 
+const bytesOf = ({ key, value }) => LIMITS.entryBytes + key.length + value.length;
 const countOf = (slots) => slots.toString(2).replace(/0+/g, '').length;
 
 /** Keeps the keys up to the nearer cursor. The cursor is a key, so it suits every shard. */
 function mergePage({ countOnly, descending, limit }, merged, page) {
   merged.total += page.total;
   merged.count += page.count;
+  if (limit && merged.count > limit) merged.count = limit;
   if (countOnly) return;
   const order = (a, b) => (descending ? Buffer.compare(b, a) : Buffer.compare(a, b));
   const kvs = [...merged.kvs, ...page.kvs].sort((a, b) => order(a.key, b.key));
   let [cursor] = [merged, page].flatMap((one) => (one.more ? [one.cursor] : [])).sort(order);
   let [count, bytes] = [0, 0];
-  for (const { key, value } of kvs) {
-    if (cursor && order(key, cursor) > 0) break;
-    bytes += LIMITS.entryBytes + key.length + value.length;
+  for (const kv of kvs) {
+    if (cursor && order(kv.key, cursor) > 0) break;
+    bytes += bytesOf(kv);
     if (count > 0 && (count === Number(limit) || bytes > LIMITS.frameBytes)) {
       cursor = kvs[count - 1].key;
       break;
@@ -41,6 +43,7 @@ class Gather extends Division {
   #reply;
   #error = null;
   #hasWritten = false; // or may have
+  #asksForShares; // of the limit of a range
   #weight = 0; // the slots of the shards that had a random key
   #asked = new Set();
   #cancelDeadline;
@@ -50,6 +53,7 @@ class Gather extends Division {
     this.#command = commandOf(message);
     this.#deadlineMs = deadlineMs;
     this.#onEnd = onEnd;
+    this.#asksForShares = Boolean(message.range?.limit) && !message.range.countOnly;
     this.#reply = decode('Reply', encode('Reply', { [this.#command]: {} }));
     this.#cancelDeadline = cluster.seed.at(
       deadlineMs,
@@ -57,7 +61,7 @@ class Gather extends Division {
       (closed) => this.fail(closed),
     );
     // No redirect would tell of a shard that the map lacks.
-    if (this.#isForAll) [this.left, this.source] = [0n, cluster.readMap()];
+    if (this.#isForAll) [this.left, this.source] = [0n, cluster.readMap(cluster.shard(HOME_SHARD))];
     cluster.freshen();
     this.#sendParts();
   }
@@ -90,7 +94,7 @@ class Gather extends Division {
     const { message } = this;
     for (const part of this.#nextParts()) {
       const fields = withSlots(message, part.slots);
-      if (message.range?.limit) {
+      if (this.#asksForShares) {
         const share = (fields.limit * BigInt(countOf(part.slots))) / BigInt(SLOTS);
         if (fields.limit - share > SPARE_KEYS) fields.limit = share + BigInt(SPARE_KEYS);
       }
@@ -110,13 +114,14 @@ class Gather extends Division {
   }
 
   takeBack({ request }) {
-    if (request) withdraw(request);
+    if (request) withdraw(this.cluster, request);
   }
 
   #onPart(part, error, reply) {
     this.parts.delete(part);
     if (!error) {
       this.#merge(part, reply[this.#command]);
+      if (this.#asksForShares && this.parts.size === 0 && !this.left) this.#fillPage();
     } else if (error.code !== 'MOVED') {
       if (isOutage(error) && !this.#error) this.cluster.onTrouble(part.session);
       if (part.request?.isRead) return this.fail(error);
@@ -128,6 +133,16 @@ class Gather extends Division {
       this.putBack(part, error);
     }
     this.pump();
+  }
+
+  /** Begins a second round at the cursor, if the shares have left the page short. */
+  #fillPage() {
+    const page = this.#reply.range;
+    if (!page.more || page.count >= this.message.range.limit) return;
+    if (page.kvs.reduce((sum, kv) => sum + bytesOf(kv), 0) >= LIMITS.frameBytes / 2) return;
+    Object.assign(this.message.range, { cursor: page.cursor, withTotal: false });
+    Object.assign(page, { more: false, cursor: Buffer.alloc(0) });
+    [this.#asksForShares, this.left] = [false, ALL];
   }
 
   #merge(part, result) {

@@ -87,6 +87,7 @@ class Route {
   begin(slot) {
     this.#cluster.routes.add(this);
     this.#cluster.routeBytes += this.#first.body.length;
+    this.#cluster.checkSoon();
     this.enter(slot).pump();
   }
 
@@ -125,7 +126,7 @@ class Route {
     const waitedMs = Math.floor(this.#cluster.seed.now - sinceMs);
     if (blockMs) message[command].blockMs = Math.max(blockMs - waitedMs, 1);
     this.request = new Request(message, { repeatable: mayRepeat, onItem, onEnd });
-    Object.assign(this.request, { deadlineMs, newPassword, route: this });
+    Object.assign(this.request, { sinceMs, deadlineMs, newPassword, route: this });
   }
 
   send(session) {
@@ -146,7 +147,7 @@ class Route {
 
   withdraw() {
     const isWrong = this.request.session !== this.#cluster.sessionOf(this.slot);
-    if (isWrong) withdraw(this.request);
+    if (isWrong) withdraw(this.#cluster, this.request);
   }
 
   /** `how` names the method of the session: "cancel" or "stop". */

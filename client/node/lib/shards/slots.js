@@ -16,6 +16,8 @@ const EVERY = -2; // each shard gets a part
 const UNKNOWN = -3; // the map must come first
 
 const OF_SCRIPTS = ['scriptLoad', 'scriptExists', 'scriptFlush'];
+const OF_HOME = /^(lease|topicList|databaseSwap)/;
+const WITHOUT_SLOT = /^(cacheUse|link)/; // commands that only nodes send
 const EMPTY = Buffer.alloc(0);
 
 const CRC16_XMODEM = Uint16Array.from({ length: 256 }, (_, byte) => {
@@ -65,13 +67,17 @@ function isDivisible(request) {
   return rangesOf(request).length > 0 && !needsOne && orderBy === 'ORDER_KEY';
 }
 
-function firstName(request) {
-  const { key, keys, topic, pairs, compares, then, otherwise } = request[commandOf(request)] ?? {};
-  if (key?.length) return key;
-  const name = keys?.[0] ?? topic ?? pairs?.[0]?.key;
+function firstName(request, { key, keys, topic, pairs, compares }) {
+  const name = keys?.[0] ?? (key?.length ? key : (topic ?? pairs?.[0]?.key));
+  if (name !== undefined) return name;
   const range = compares?.[0]?.range ?? rangesOf(request)[0];
-  if (name !== undefined || range) return name ?? range.start ?? EMPTY;
-  return [...(then ?? []), ...(otherwise ?? [])].map(firstName).find((one) => one !== undefined);
+  return range && (range.start ?? EMPTY);
+}
+
+function firstListed({ slots = EMPTY }) {
+  const bytes = toBytes(slots);
+  const i = bytes.findIndex((byte) => byte !== 0);
+  return i < 0 ? NONE : Math.min(8 * i + Math.log2(bytes[i] & -bytes[i]), HOME);
 }
 
 /** Returns the bytes with which every key from `start` to before `end` begins. */
@@ -142,12 +148,20 @@ class SlotMap {
   /** Returns a slot, NONE or EVERY. A request that will be refused gets any slot. */
   slotOf(request) {
     const command = commandOf(request);
-    if (isPinned(request)) return NONE;
+    if (isPinned(request)) return request.session ? NONE : firstListed(rangesOf(request)[0]);
     if (OF_SCRIPTS.includes(command)) return EVERY;
-    if (command.startsWith('lease') || command === 'topicList') return HOME;
     if (!rangesOf(request).every((r) => this.#hasOneSlot(r)) && isDivisible(request)) return EVERY;
-    const name = firstName(request);
-    if (name === undefined) return NONE;
+    return this.#firstSlot(request, command);
+  }
+
+  #firstSlot(request, command = commandOf(request)) {
+    if (!command || WITHOUT_SLOT.test(command)) return NONE;
+    if (OF_HOME.test(command) || (request.script ?? request.scriptRead)?.database) return HOME;
+    const name = firstName(request, request[command]);
+    if (name === undefined) {
+      const operations = [...(request.txn?.then ?? []), ...(request.txn?.otherwise ?? [])];
+      return operations.map((one) => this.#firstSlot(one)).find((slot) => slot !== NONE) ?? NONE;
+    }
     const bytes = toBytes(name);
     return this.#isHome(bytes) ? HOME : hashOf(bytes);
   }

@@ -66,7 +66,7 @@ class Streams extends Division {
       this.parts.add(part);
       this.left &= this.#isDivided ? ~part.slots : 0n;
     }
-    if (this.left) cluster.checkSoon();
+    if (cluster.isSharded || this.left) cluster.checkSoon();
   }
 
   #nextParts() {

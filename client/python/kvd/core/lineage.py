@@ -1,10 +1,11 @@
 """Which cluster a session belongs to. It follows a successor of it, and refuses all others.
 
-The rules are CL1 to CL5 of docs/internals/client.md.
+The rules are CL1 to CL6 of docs/internals/client.md.
 """
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from .. import kv_pb2 as pb
@@ -14,7 +15,39 @@ if TYPE_CHECKING:
     from .session import Session
 
 LINEAGE_MASK = 0xFFFFFFFF  # the bits of a cluster id that a restore keeps
-WAS_RESTORED = "the cluster was restored"
+SHARDS_VERSION = 11  # of the machine: an older node is no shard
+
+
+@dataclass
+class Binding:
+    """Until a node has served the session, it may still change to another shard (CL6)."""
+
+    is_firm: bool = False
+    is_leaderless: bool = False  # the last hello named no leader
+    sharded_id: int = 0
+    hold_until: int = 0  # calls wait so long for the hellos of the other endpoints
+    greet_at: int = 0  # all given endpoints are connected again; 0: they never were
+
+    def make_firm(self) -> None:
+        self.is_firm, self.is_leaderless = True, False
+
+    def note(self, hello: pb.HelloReply) -> None:
+        is_plain = hello.leader_id != 0 and hello.shard_mode != pb.SHARDS_ON
+        self.is_firm |= is_plain or hello.machine_version < SHARDS_VERSION
+        self.is_leaderless = not self.is_firm and not hello.leader_id
+        self.sharded_id = hello.sharded_id
+
+
+def prefer_shard(session: Session, hello: pb.HelloReply) -> None:
+    """Changes to the shard of this hello, if it has a leader and the session's cluster has none."""
+    binding = session.binding
+    if binding.is_firm or (session.router.current and not binding.is_leaderless):
+        return
+    serves = hello.shard_mode == pb.SHARDS_ON and hello.shard and hello.leader_id
+    is_other = session.cluster_id not in (0, hello.cluster_id)
+    if serves and is_other and binding.sharded_id in (0, hello.sharded_id):
+        session.cluster_id, session.known_revision = hello.cluster_id, -1
+        _leave(session, "the client left a shard without a leader")
 
 
 def check_hello(session: Session, link: Link, hello: pb.HelloReply) -> None:
@@ -35,24 +68,27 @@ def check_hello(session: Session, link: Link, hello: pb.HelloReply) -> None:
             if is_related:
                 relation = "which a restore has replaced by"
             raise ProtocolError(f"it belongs to cluster {theirs:016x}, {relation} {ours:016x}")
-        _leave_predecessor(session)
+        session.on_restored()
+        _leave(session, "the cluster was restored")
+    session.binding.note(hello)
     session.cluster_id = theirs
     session.known_revision = max(session.known_revision, hello.restored_revision)
 
 
-def _leave_predecessor(session: Session) -> None:
-    session.on_restored()
+def _leave(session: Session, why: str) -> None:
     for link in list(session.router.links):
         if link.state in (State.READY, State.DRAINING):
-            session.router.lose(link, WAS_RESTORED)
-        link.node_id = 0  # The successor may give the same id to another node.
+            session.router.lose(link, why)
+        link.node_id = 0  # The next cluster may give the same id to another node.
     for call in list(session.calls):
         if call.in_doubt:
-            session.fail(call, pb.OUTCOME_UNKNOWN, f"{WAS_RESTORED} before the answer")
+            session.fail(call, pb.OUTCOME_UNKNOWN, f"{why} before the answer")
 
 
 def ask(session: Session, link: Link) -> None:
-    """Asks a node that has served a call for what its hello could not tell."""
+    """Notes that a node has served a call, and asks it for what its hello could not tell."""
+    session.served_at = session.now
+    session.binding.make_firm()
     if session.known_revision < 0 and link.node_id:
         link.ask(pb.Request(id=session.new_id(), status=pb.Status()))
 

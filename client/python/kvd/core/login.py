@@ -56,7 +56,8 @@ class Credentials:
     def _choose(self, link: Link | None = None) -> Secret | None:
         if self.session.now >= self.token_expires_at:
             self.token = None
-        if self.token and not (link and link.is_shared and self.user):
+        is_shared = link and (link.is_shared or self.session.binding.is_leaderless)
+        if self.token and not (is_shared and self.user):
             return self.token
         if self.session.now < self.barred_until:
             return None

@@ -258,6 +258,21 @@ class Router:
             self.want = None
         if not self.is_usable(self.current):
             self._connect_any()
+        if self.session.binding.is_leaderless:
+            self._connect_given()
+
+    def _connect_given(self) -> None:
+        """Looks for a shard with a leader at all given endpoints (CL6)."""
+        session, binding = self.session, self.session.binding
+        if not binding.greet_at:
+            halfway = (session.now + session.calls.first().deadline) // 2
+            binding.hold_until = min(session.now + limits.STALL_MS, halfway)
+        if session.now >= binding.greet_at:
+            binding.greet_at = session.now + limits.STALL_MS
+            for link in self.links:
+                if not link.learned and link.state is State.IDLE and link.retry_at <= session.now:
+                    self._connect(link)
+        session.wake(binding.greet_at)
 
     def close_unused(self) -> None:
         for link in self.links:

@@ -71,6 +71,8 @@ class Session:
         self.stay = options.stay
         self.cluster_id = 0
         self.known_revision = -1  # a successor begins above it; -1: no node could tell yet
+        self.binding = lineage.Binding()
+        self.served_at = 0
         self.observer: Observer | None = None
         self.on_restored: Callable[[], None] = lambda: None
         self.calls = Calls()  # all that have not ended
@@ -346,6 +348,9 @@ class Session:
             return
         if not router.is_usable(link) and router.awaits_connection():
             return
+        if self.binding.is_leaderless and router.awaits_connection():
+            if not self.is_due(self.binding.hold_until):
+                return
         while self.queue and len(link.sent) + link.abandoned < link.requests_max:
             call = self.queue.first()
             if self.once.is_stale(call):
@@ -446,6 +451,7 @@ class Session:
         if hello.code != pb.OK:
             raise _refusal_of(link, hello.code, hello.message)
         if self.observer:
+            lineage.prefer_shard(self, hello)
             self.observer.check_hello(self, hello)
         lineage.check_hello(self, link, hello)
         self.credentials.accepted(link, hello.login)
@@ -473,7 +479,7 @@ class Session:
 
     def _on_reply(self, link: Link, reply: pb.Reply) -> None:
         call = self._find(link, reply.id, True)
-        if self.known_revision < 0 and reply.HasField("status"):
+        if reply.HasField("status"):
             lineage.learn(self, reply.status)
         elif call and reply.code != pb.NO_LEADER:
             lineage.ask(self, link)

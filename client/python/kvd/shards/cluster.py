@@ -13,7 +13,7 @@ from functools import partial
 
 from .. import kv_pb2 as pb
 from ..core import limits
-from ..core.call import NEVER, OF_SESSION, Call
+from ..core.call import LASTS, NEVER, OF_SESSION, Call
 from ..core.link import ProtocolError, parse_address
 from ..core.session import OnEnd, Options, Session
 from ..errors import Error, client_closed, error_of
@@ -23,6 +23,7 @@ from .division import Division
 
 CHECK_FIRST_MS = 200  # most lost connections are replaced sooner, and need no new map
 CHECK_MS = 1000  # between the reads of the map while a shard does not answer
+OVERDUE_MS = 400  # a shard without an answer for so long may have lost its slots
 FRESH_MS = 10000  # no refusal announces a new home prefix, or the mode off
 FREE_REDIRECTS = 2  # a move explains so many; later ones back off
 
@@ -35,6 +36,15 @@ def _addresses(shards: Iterable[pb.Shard]) -> list[str]:
             with contextlib.suppress(ValueError):
                 found.append(parse_address(member.client_address))
     return found
+
+
+def _is_overdue(session: Session) -> bool:
+    since = session.now - OVERDUE_MS
+    return session.served_at <= since and any(
+        call.added_at <= since
+        and not (call.wire_id and (call.had_items or call.waits or call.name in LASTS))
+        for call in session.calls
+    )
 
 
 class Cluster:
@@ -59,6 +69,7 @@ class Cluster:
         self._first = 0  # the number of the shard that answered first
         self._scout: Session | None = None  # reads the map wherever it reaches a shard
         self._suspects: set[Session] = set()  # have failed since the last map
+        self._surveyed = 0  # the number of the shard that was last asked because of trouble
         self._read_at = 0
         self._check_at = 0
 
@@ -136,6 +147,7 @@ class Cluster:
                 return None
             session = self._by_id[shard.cluster_id] = self._open(addresses)
             session.cluster_id = shard.cluster_id
+            session.binding.make_firm()
         return self._by_id[shard.cluster_id] if shard else None
 
     def is_listed(self, session: Session) -> bool:
@@ -185,7 +197,10 @@ class Cluster:
                 raise ProtocolError(f"it is shard {hello.shard}, with another cluster id")
 
     def on_hello(self, session: Session, hello: pb.HelloReply) -> None:
-        self._suspects.discard(session)
+        if hello.leader_id:
+            self._suspects.discard(session)
+        if self.is_sharded and session is self.seed and not session.binding.is_firm:
+            self._by_id = {session.cluster_id: session}
         if hello.shard_mode == pb.SHARDS_ON and not self.is_sharded:
             self._sharded_id, self._first = hello.sharded_id, hello.shard
             if hello.sharded_id and not hello.shard:
@@ -224,24 +239,27 @@ class Cluster:
         if self.seed.is_closing or not self.is_sharded:
             return
         self._close_unlisted()
+        self._suspects.update(filter(_is_overdue, self._by_id.values()))
         waits = any(lane.waiting for lane in self.lanes.values())
         if self._suspects or waits or any(division.left for division in self.divisions):
+            self.read_map(self._choose_source())
             self._check_at = self.seed.now + CHECK_MS
-            self.read_map()
+        if self.routes or any(not call.had_items for s in self.sessions for call in s.calls):
+            self.check_soon()
 
     def freshen(self) -> None:
         if self.map and not self.reading and self.seed.now >= self._read_at + FRESH_MS:
             self._read_at = self.seed.now
-            self.read_map()
+            self.read_map(self.shard(slots.HOME_SHARD))
 
     def _choose_source(self) -> Session:
-        """Prefers a shard that is connected, then one that has not failed, then any address."""
+        """Returns one shard after the other that has not failed, and then any address."""
         listed = self.map.shards.values() if self.map else ()
-        known = {shard.number: self._by_id.get(shard.cluster_id) for shard in listed}
-        sound = {number: s for number, s in known.items() if s not in self._suspects}
-        if ready := [s for s in sound.values() if s and s.router.is_usable(s.router.current)]:
-            return random.choice(ready)
-        if sound and not self.why and (session := self.shard(random.choice(list(sound)))):
+        last = self._surveyed if self.seed.now < self._check_at + CHECK_MS else 0
+        sound = [s.number for s in listed if self._by_id.get(s.cluster_id) not in self._suspects]
+        again = 0 if self.why else min(sound, default=0)
+        self._surveyed = min((number for number in sound if number > last), default=again)
+        if session := self.shard(self._surveyed):
             return session
         if not self._scout:
             members = _addresses(listed)
@@ -251,7 +269,7 @@ class Cluster:
             self._scout.router.share_endpoints()
         return self._scout
 
-    def read_map(self, session: Session | None = None, serializable: bool = True) -> Session:
+    def read_map(self, session: Session | None, serializable: bool = True) -> Session:
         """Asks this shard, or any, and returns its session. Hints need no leader."""
         session = session or self._choose_source()
         if session not in self.reading:
@@ -267,8 +285,11 @@ class Cluster:
             return
         if isinstance(outcome, Error):
             self.why = f"the map of the shards was not read: {outcome.message}"
+        elif self.map and not outcome.shard_get.self.leader_id:
+            # RT5: a node that has just started has the state of its snapshot, or none.
+            self.why = "the shard that answered has no leader"
         elif may_be_old and outcome.shard_get.mode != pb.SHARDS_ON:
-            # A node that has just started says so, too.
+            # A node that is behind says so, too.
             self.read_map(source, serializable=False)
             return
         else:
@@ -299,6 +320,13 @@ class Cluster:
         if self._is_foreign(source.cluster_id, state.sharded_id):
             return "the shard that answered belongs to another sharded cluster"
         doubted = {session.cluster_id for session in (source, *self._suspects)}
+        if old and state.self.number != slots.HOME_SHARD:
+            # RT4: only shard 1 takes another one off the list, or replaces one that answers.
+            for number, shard in old.shards.items():
+                answers = shard.cluster_id in self._by_id and shard.cluster_id not in doubted
+                is_own = number == state.self.number or shard.cluster_id == state.self.cluster_id
+                if not is_own and (answers or number not in new.shards):
+                    new.shards[number] = shard
         if old:
             trusted = {n for n, shard in new.shards.items() if shard.cluster_id not in doubted}
             new.keep(old, trusted, state.self.number)
@@ -306,6 +334,7 @@ class Cluster:
                 self.seed.on_restored()
         self.map, self._sharded_id, self._read_at = new, state.sharded_id, self.seed.now
         self.is_sharded = True
+        self.seed.binding.make_firm()
         for shard in new.shards.values():
             session = self._by_id.get(shard.cluster_id)
             if session is self.seed:

@@ -20,9 +20,10 @@ if TYPE_CHECKING:
 WITHDRAWN = "the map names another shard"
 
 
-def withdraw(session: Session, call: Call) -> None:
+def withdraw(cluster: Cluster, session: Session, call: Call) -> None:
     """Ends a call that has done nothing, with a MOVED that has no reply."""
-    if call.without_effect and not call.wire_id:
+    if call.without_effect and (cluster.map or not call.wire_id):
+        session.send_cancel(call)
         session.fail(call, pb.MOVED, WITHDRAWN)
 
 

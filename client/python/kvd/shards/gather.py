@@ -5,6 +5,7 @@ The merged reply has the revision 0, because no revision spans shards.
 
 from __future__ import annotations
 
+import copy
 import random
 from functools import partial
 from typing import TYPE_CHECKING
@@ -26,6 +27,7 @@ def merge_page(read: pb.Range, merged: pb.RangeResult, page: pb.RangeResult) -> 
     """Returns the keys up to the nearer cursor. The cursor is a key, so it suits every shard."""
     result = pb.RangeResult(count=merged.count + page.count, total=merged.total + page.total)
     if read.count_only:
+        result.count = min(result.count, read.limit or result.count)
         return result
     cursors = [one.cursor for one in (merged, page) if one.more]
     cursor = (max if read.descending else min)(cursors, default=b"")
@@ -53,12 +55,13 @@ class Gather(Division):
         self._reply = pb.Reply()
         self._error: Error | None = None
         self._has_written = False  # or may have
+        self._asks_for_shares = not request.range.count_only  # of the limit of a range
         self._weight = 0  # the slots of the shards that had a random key
         self._asked: set[Session] = set()
         cluster.set_timer(self._expire, deadline)
         if self._name in slots.OF_SCRIPTS:
             # No redirect would tell of a shard that the map lacks.
-            self.left, self.source = 0, cluster.read_map()
+            self.left, self.source = 0, cluster.read_map(cluster.shard(slots.HOME_SHARD))
         cluster.freshen()
         self.pump()
 
@@ -92,7 +95,7 @@ class Gather(Division):
 
     def _send(self, part: Part) -> None:
         request = slots.with_slots(self.request, part.slots)
-        if limit := request.range.limit:
+        if self._asks_for_shares and (limit := request.range.limit):
             share = limit * part.slots.bit_count() // slots.SLOTS
             request.range.limit = min(limit, share + SPARE_KEYS)
         if request.delete.limit:
@@ -108,12 +111,14 @@ class Gather(Division):
 
     def take_back(self, part: Part) -> None:
         if part.call:
-            withdraw(part.session, part.call)
+            withdraw(self.cluster, part.session, part.call)
 
     def _on_part(self, part: Part, outcome: pb.Reply | Error) -> None:
         self.parts.remove(part)
         if not isinstance(outcome, Error):
             self._merge(part, outcome)
+            if self._asks_for_shares and not (self.parts or self.left):
+                self._fill_page()
         elif outcome.code != pb.MOVED:
             self._has_written |= isinstance(outcome, OutcomeUnknown)
             if is_outage(outcome) and not self._error:
@@ -126,6 +131,15 @@ class Gather(Division):
         else:
             self.put_back(part, outcome)
         self.pump()
+
+    def _fill_page(self) -> None:
+        """Begins a second round at the cursor, if the shares have left the page short."""
+        page = self._reply.range
+        is_short = page.more and page.count < self.request.range.limit
+        if is_short and page.ByteSize() < limits.REPLY_FRAME_BYTES_MAX // 2:
+            self.request = copy.deepcopy(self.request)
+            self.request.range.cursor, self.request.range.with_total = page.cursor, False
+            page.more, self._asks_for_shares, self.left = False, False, slots.ALL
 
     def _merge(self, part: Part, reply: pb.Reply) -> None:
         name = self._name

@@ -89,6 +89,7 @@ class Route:
     def begin(self) -> None:
         self.cluster.routes[self] = None
         self.cluster.route_bytes += self.size
+        self.cluster.check_soon()
         self.enter(self.cluster.slot_of(self.request)).pump()
 
     def adopt(self, session: Session, call: Call) -> None:
@@ -146,7 +147,7 @@ class Route:
     def withdraw(self) -> None:
         if self.call and self.session:
             if self.slot == slots.EVERY or self.session is not self.cluster.session_of(self.slot):
-                withdraw(self.session, self.call)
+                withdraw(self.cluster, self.session, self.call)
 
     def abort(self, awaits_element: bool) -> None:
         self.is_aborted = True

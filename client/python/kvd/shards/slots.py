@@ -23,6 +23,8 @@ EVERY = -2  # each shard gets a part
 UNKNOWN = -3  # the map must come first
 
 OF_SCRIPTS = frozenset(["script_load", "script_exists", "script_flush"])
+OF_HOME = ("lease_", "topic_list", "database_swap")
+WITHOUT_SLOT = ("cache_use", "link_")  # commands that only nodes send
 
 
 def ranges_of(request: pb.Request) -> Sequence[pb.KeyRange]:
@@ -57,20 +59,14 @@ def is_divisible(request: pb.Request) -> bool:
     )
 
 
-def names_of(request: pb.Request) -> Iterator[bytes]:
-    name = request.WhichOneof("command")
-    if name == "txn":
-        yield from (compare.range.start for compare in request.txn.compares)
-        for operation in (*request.txn.then, *request.txn.otherwise):
-            yield from names_of(operation)
-    elif name == "put_many":
-        yield from (pair.key for pair in request.put_many.pairs)
-    elif name:
-        command = getattr(request, name)
-        if key := getattr(command, "key", b"") or getattr(command, "topic", b""):
-            yield key
-        yield from getattr(command, "keys", ())
-        yield from (keys.start for keys in ranges_of(request))
+def _names_of(request: pb.Request) -> Iterator[bytes]:
+    command = getattr(request, request.WhichOneof("command"))
+    yield from getattr(command, "keys", ())
+    if key := getattr(command, "key", b"") or getattr(command, "topic", b""):
+        yield key
+    yield from (pair.key for pair in request.put_many.pairs)
+    yield from (compare.range.start for compare in request.txn.compares)
+    yield from (keys.start for keys in ranges_of(request))
 
 
 def _tag(name: bytes) -> bytes:
@@ -135,20 +131,33 @@ class Map:
     def slot_of(self, request: pb.Request) -> int:
         """Returns a slot, NONE or EVERY. A request that will be refused gets any slot."""
         command = request.WhichOneof("command")
-        if is_pinned(request):
+        if request.HasField("session"):
             return NONE
+        if is_pinned(request):
+            listed = int.from_bytes(ranges_of(request)[0].slots, "little") & ALL
+            return (listed & -listed).bit_length() - 1 if listed else NONE
         if command in OF_SCRIPTS:
             return EVERY
-        if command.startswith("lease_") or command == "topic_list":
-            return HOME
         if not all(map(self._has_one_slot, ranges_of(request))) and is_divisible(request):
             return EVERY
-        name = next(names_of(request), None)
-        if name is None:
+        return self._first_slot(request)
+
+    def _first_slot(self, request: pb.Request) -> int:
+        name = request.WhichOneof("command")
+        if name is None or name.startswith(WITHOUT_SLOT):
             return NONE
-        if name.startswith(self.homes):
+        command = getattr(request, name)
+        if name.startswith(OF_HOME) or (name in ("script", "script_read") and command.database):
             return HOME
-        return binascii.crc_hqx(_tag(name) or name, 0) % SLOTS
+        if name == "txn" and not command.compares:
+            found = map(self._first_slot, (*command.then, *command.otherwise))
+            return next((slot for slot in found if slot != NONE), NONE)
+        first = next(_names_of(request), None)
+        if first is None:
+            return NONE
+        if first.startswith(self.homes):
+            return HOME
+        return binascii.crc_hqx(_tag(first) or first, 0) % SLOTS
 
 
 def needs_map(request: pb.Request) -> bool:

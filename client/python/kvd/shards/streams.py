@@ -70,7 +70,7 @@ class Streams(Division):
             part.follow.pause(self._is_paused)
             self.parts.append(part)
             self.left &= ~part.slots if self.is_divided else 0
-        if self.left:
+        if cluster.is_sharded or self.left:
             cluster.check_soon()
 
     def _next_parts(self) -> list[Part]:

@@ -14,7 +14,6 @@ struct node {
     unsigned shard; /* 0: it is on no list */
     uint64_t sharded_id;
     bool is_down;
-    unsigned n_connects;
     unsigned link; /* of its newest request */
     Kv__Request *inbox[INBOX];
     size_t n_received, n_taken;
@@ -78,6 +77,7 @@ static inline void serve_map(unsigned link, Kv__Reply reply)
         kv__shard__init(&shards[n]);
         shards[n].number = world.nodes[n].shard;
         shards[n].cluster_id = n;
+        shards[n].leader_id = 1;
         shards[n].members = &pointers[n];
         shards[n].n_members = 1;
         if (shards[n].number != 0) {
@@ -208,7 +208,6 @@ static inline void act(const struct kv_session_action *action)
     if (action->kind == KV_SESSION_CONNECT && world.nodes[n].is_down) {
         kv_session_on_closed(world.session, world.now_ns, action->endpoint, "refused");
     } else if (action->kind == KV_SESSION_CONNECT) {
-        world.nodes[n].n_connects++;
         world.node_of[action->endpoint] = n;
         kv_session_on_connected(world.session, world.now_ns, action->endpoint);
     }

@@ -1,11 +1,9 @@
-/* The router against played shards. These also check that no stamp or token reaches another. */
+/* What only libkv's router has. tests/scenarios/shards.txt has the rules of all routers. */
 #include "tests/support/c/client/follow_play.h"
 #include "tests/support/c/client/shards_play.h"
 
-/* Keys of the shards 1, 2 and 3. */
-#define ONE "b"
+/* A key of shard 2. */
 #define TWO "c"
-#define THREE "a"
 
 #define REQUEST(TAG, name, message)                                            \
     (&(Kv__Request){.base = PROTOBUF_C_MESSAGE_INIT(&kv__request__descriptor), \
@@ -104,64 +102,6 @@ static void stop_node(unsigned n)
     disconnect(n);
 }
 
-static void sessions_open_when_needed(void **state)
-{
-    (void)state;
-    write_at(TWO, 2);
-    write_at(ONE, 1);
-    assert_int_equal(world.nodes[1].n_connects, 1);
-    assert_int_equal(world.nodes[3].n_connects, 0);
-    assert_int_equal(kv_session_pending(world.session), 0);
-}
-
-static void a_client_from_before_the_mode_on_learns_from_moved(void **state)
-{
-    (void)state;
-    world.mode = KV__SHARD_MODE__SHARDS_TRIAL;
-    write_at(TWO, 1);
-    assert_int_equal(kv_session_endpoint_count(world.session), 1);
-    world.mode = KV__SHARD_MODE__SHARDS_ON;
-    write_key(TWO, 0);
-    reply_with(1, KV__CODE__MOVED);
-    reply_with(2, KV__CODE__OK);
-    assert_ended(0, 0, "");
-    write_at(THREE, 3);
-}
-
-static void writes_keep_their_order_across_moved(void **state)
-{
-    (void)state;
-    write_key(TWO, 1);
-    write_key(TWO, 2);
-    move_two(3);
-    reply_with(2, KV__CODE__MOVED);
-    write_key(TWO, 3);
-    assert_int_equal(waiting(3), 0);
-    write_at(THREE, 3);
-    reply_with(2, KV__CODE__MOVED);
-    assert_int_equal(waiting(3), 1);
-    for (size_t i = 1; i <= 3; i++) {
-        assert_int_equal(reply_with(3, KV__CODE__OK)->put->flags, i);
-        assert_int_equal(waiting(3), 3 - i);
-    }
-}
-
-static void only_a_write_that_was_not_sent_leaves_a_dead_shard(void **state)
-{
-    (void)state;
-    write_key(TWO, 1);
-    stop_node(2);
-    call.deadline_ms = 9000;
-    write_key(TWO, 2);
-    move_two(3);
-    write_at(THREE, 3);
-    run(4900);
-    assert_int_equal(waiting(3), 0);
-    run(200);
-    assert_ended(1, KV_OUTCOME_UNKNOWN, "shard 2");
-    assert_int_equal(reply_with(3, KV__CODE__OK)->put->flags, 2);
-}
-
 static void moved_says_nothing_of_an_earlier_try_without_a_stamp(void **state)
 {
     (void)state;
@@ -175,22 +115,6 @@ static void moved_says_nothing_of_an_earlier_try_without_a_stamp(void **state)
     reply_with(2, KV__CODE__MOVED);
     assert_ended(0, KV_OUTCOME_UNKNOWN, "earlier try");
     assert_int_equal(waiting(3), 0);
-}
-
-static void redirects_back_off_within_one_deadline(void **state)
-{
-    (void)state;
-    call.deadline_ms = 1000;
-    write_key(TWO, 0);
-    for (unsigned ms = 0; ms < 1000; ms++) {
-        while (waiting(2) > 0) {
-            reply_with(2, KV__CODE__MOVED);
-        }
-        assert_int_equal(ends[0].calls, 0);
-        run(1);
-    }
-    assert_ended(0, KV_MOVED, "deadline");
-    assert_in_range(world.nodes[2].n_received, 10, 30);
 }
 
 static void a_pop_waits_for_the_rest_of_its_time(void **state)
@@ -212,54 +136,6 @@ static void a_pop_waits_for_the_rest_of_its_time(void **state)
     assert_int_equal(waiting(1), 0);
 }
 
-static void cancel_and_close_say_what_is_known(void **state)
-{
-    const uint64_t parked = write_key(TWO, 0), sent = write_key(THREE, 1);
-
-    (void)state;
-    write_key(TWO, 2);
-    reply_with(2, KV__CODE__MOVED);
-    write_key(TWO, 3);
-    kv_session_cancel(world.session, world.now_ns, parked);
-    kv_session_cancel(world.session, world.now_ns, sent);
-    assert_ended(0, KV_CLOSED, "nothing was done");
-    assert_ended(1, KV_OUTCOME_UNKNOWN, "stopped");
-    reopen((struct kv_client_options){0});
-    assert_ended(2, KV_OUTCOME_UNKNOWN, "closed");
-    assert_ended(3, KV_CLOSED, "closed");
-}
-
-static void the_seed_may_lead_to_another_shard_each_time(void **state)
-{
-    (void)state;
-    write_at(ONE, 1);
-    world.seed = 2;
-    stop_node(1);
-    write_key(ONE, 0);
-    run(300);
-    assert_true(world.nodes[2].n_connects > 0);
-    assert_int_equal(waiting(2), 0);
-    world.nodes[1].is_down = false;
-    run(600);
-    reply_with(1, KV__CODE__OK);
-    assert_ended(0, 0, "");
-}
-
-static void the_seed_may_lead_to_a_cluster_that_is_no_shard_yet(void **state)
-{
-    (void)state;
-    world.seed = 4;
-    world.nodes[4].sharded_id = 0;
-    write_key(TWO, 0);
-    run(5000);
-    assert_ended(0, KV_MOVED, "kvctl shard add");
-    write_key(TWO, 0);
-    world.seed = 3;
-    run(1500);
-    reply_with(2, KV__CODE__OK);
-    assert_ended(0, 0, "");
-}
-
 static void shard_1_stands_in_for_a_removed_first_shard(void **state)
 {
     (void)state;
@@ -268,16 +144,6 @@ static void shard_1_stands_in_for_a_removed_first_shard(void **state)
     ask(REQUEST(STATUS, status, &(Kv__Status)KV__STATUS__INIT), 1);
     assert_int_equal(take(1)->command_case, KV__REQUEST__COMMAND_CONFIG_LIST);
     assert_int_equal(take(4)->command_case, KV__REQUEST__COMMAND_STATUS);
-}
-
-static void a_shard_of_another_cluster_is_refused(void **state)
-{
-    (void)state;
-    world.nodes[2].sharded_id = 78;
-    write_key(TWO, 0);
-    run(5000);
-    assert_ended(0, KV_CLOSED, "shard 2 of another sharded cluster");
-    assert_int_equal(waiting(2), 0);
 }
 
 static void a_restored_shard_is_found(void **state)
@@ -429,46 +295,6 @@ static void a_stream_ends_at_its_limit_or_by_a_cancel(void **state)
     assert_ended(0, KV_CLOSED, "stopped");
 }
 
-static void a_count_needs_all_shards_and_the_present(void **state)
-{
-    struct reading reading = {.range = KV__RANGE__INIT};
-
-    (void)state;
-    reading.range.count_only = true;
-    reading.range.limit = KEYS - 10;
-    read_on(&reading);
-    assert_ended(0, 0, "");
-    stop_node(3);
-    read_on(&reading);
-    assert_ended(0, KV_CLOSED, "shard 3");
-    reading.range.at_revision = 5;
-    read_on(&reading);
-    assert_ended(0, KV_SPREAD, "");
-}
-
-static void a_deletion_that_is_done_in_part_says_so(void **state)
-{
-    Kv__KeyRange keys = KV__KEY_RANGE__INIT, *ranges[] = {&keys};
-    Kv__Delete command = KV__DELETE__INIT;
-    Kv__DeleteResult result = KV__DELETE_RESULT__INIT;
-    Kv__Reply reply = KV__REPLY__INIT;
-
-    (void)state;
-    keys.special = KV__KEY_RANGE__SPECIAL__ALL;
-    command.ranges = ranges;
-    command.n_ranges = 1;
-    command.limit = 10;
-    ask(REQUEST(DELETE, delete_, &command), 0);
-    assert_int_equal(waiting(2), 0);
-    result.deleted = 4;
-    reply.id = take(1)->id;
-    reply.result_case = KV__REPLY__RESULT_DELETE;
-    reply.delete_ = &result;
-    say(world.nodes[1].link, KV_FRAME_REPLY, &reply);
-    assert_int_equal(reply_with(2, KV__CODE__PERMISSION)->delete_->limit, 6);
-    assert_ended(0, KV_OUTCOME_UNKNOWN, "4 keys are deleted; shard 2");
-}
-
 /* Begins a node's next watch or subscription, and returns its request. */
 static const Kv__Request *begin_watch(unsigned n, int64_t revision)
 {
@@ -544,25 +370,14 @@ static void a_subscription_does_not_resume_at_another_shard(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(sessions_open_when_needed),
-        TEST(a_client_from_before_the_mode_on_learns_from_moved),
-        TEST(writes_keep_their_order_across_moved),
-        TEST(only_a_write_that_was_not_sent_leaves_a_dead_shard),
         TEST(moved_says_nothing_of_an_earlier_try_without_a_stamp),
-        TEST(redirects_back_off_within_one_deadline),
         TEST(a_pop_waits_for_the_rest_of_its_time),
-        TEST(cancel_and_close_say_what_is_known),
-        TEST(the_seed_may_lead_to_another_shard_each_time),
-        TEST(the_seed_may_lead_to_a_cluster_that_is_no_shard_yet),
         TEST(shard_1_stands_in_for_a_removed_first_shard),
-        TEST(a_shard_of_another_cluster_is_refused),
         TEST(a_restored_shard_is_found),
         TEST(a_call_may_name_its_shard),
         TEST(a_direct_client_does_not_route),
         TEST(pages_are_full_and_have_each_key_once_through_moves),
         TEST(a_stream_ends_at_its_limit_or_by_a_cancel),
-        TEST(a_count_needs_all_shards_and_the_present),
-        TEST(a_deletion_that_is_done_in_part_says_so),
         TEST(each_part_of_a_watch_resumes_at_its_own_revision),
         TEST(a_subscription_does_not_resume_at_another_shard),
     };
