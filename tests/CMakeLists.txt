@@ -135,10 +135,14 @@ target_link_libraries(kv_crowd PRIVATE kv PkgConfig::UV)
 add_executable(kv_lifecycle_client lifecycle/clients/library.c)
 target_link_libraries(kv_lifecycle_client PRIVATE kv)
 
+# libkv's router in the scenarios of shards.
+add_executable(kv_router_driver integration/shards/router_driver.c)
+target_link_libraries(kv_router_driver PRIVATE kv)
+
 # What the pytest files run or install. tests/break/run builds only this for them.
 add_custom_target(pytest_programs)
 add_dependencies(pytest_programs kvd kvctl kvbench kv_shared kv_static kv_coordination_play kv_crowd kv_check_history
-                                 kv_lifecycle_client)
+                                 kv_lifecycle_client kv_router_driver)
 
 # One ctest test for a pytest file; its single cases are counted by tests/run from the XML report.
 # Debian's Python, since the modules come from Debian packages. Further arguments: test properties.
@@ -192,7 +196,7 @@ foreach(file ${pytest_files})
         kv_add_pytest(fault ${file} 3000 ${early})
     elseif(file MATCHES "/test_chart")
         kv_add_pytest(clients ${file} 1200 ${early})
-    elseif(file MATCHES "/test_(console_page|package_routers|dynamodb_.*(clients|dynalite))")
+    elseif(file MATCHES "/test_(console_page|package_routers|router_(scenarios|outages)|dynamodb_.*(clients|dynalite))")
         kv_add_pytest(clients ${file} 600 ${early})
     elseif(file MATCHES "/test_(released|lifecycle)")
         # It builds the releases, once.

@@ -14,7 +14,8 @@ def source(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def test_scenarios(source: Path) -> None:
-    texts = [path.read_text() for path in (ROOT / "tests/scenarios").glob("*.txt")]
+    texts = [path.read_text() for path in (ROOT / "tests/scenarios").glob("*.txt")
+             if path.name != "shards.txt"]
     titles = re.findall(r"^scenario .*", "".join(texts), re.M)
     report = run(["node", "test/scenarios.js"], source)
     assert titles and [title for title in titles if title not in report] == []

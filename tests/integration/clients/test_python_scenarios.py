@@ -1,4 +1,4 @@
-"""Plays all scenarios of tests/scenarios against the core of the Python client, in simulated time.
+"""Plays the scenarios of tests/scenarios against the core of the Python client, in simulated time.
 
 Their README.md has the language.
 """
@@ -30,6 +30,8 @@ SENT = {
 def scenarios():
     found = []
     for path in sorted((ROOT / "tests" / "scenarios").glob("*.txt")):
+        if path.name == "shards.txt":
+            continue
         for number, line in enumerate(path.read_text().splitlines(), 1):
             if line.startswith("scenario "):
                 found.append(pytest.param([], id=f"{path.stem}: {line[9:]}"))

@@ -3,7 +3,6 @@
 import contextlib
 import itertools
 import re
-import signal
 import socket
 import subprocess
 import threading
@@ -69,7 +68,7 @@ class Service:
         self.nodes = itertools.cycle(nodes)
         self.listener = socket.create_server((HOST, 0))
         self.address = f"{HOST}:{self.listener.getsockname()[1]}"
-        self.sockets, self.sent, self.loses_answers = [], [], False
+        self.sockets, self.sent = [], []
         threading.Thread(target=self.accept, daemon=True).start()
 
     def accept(self):
@@ -87,8 +86,7 @@ class Service:
             while data := source.recv(65536):
                 if kept is not None:
                     kept += data
-                if kept is not None or not self.loses_answers:
-                    sink.sendall(data)
+                sink.sendall(data)
         with contextlib.suppress(OSError):
             sink.shutdown(socket.SHUT_RDWR)
 
@@ -248,17 +246,6 @@ def test_a_watch_resumes_at_each_shard_and_ends_with_a_move(client, shards, fold
         assert client.do("take", watch, 1) == [key]
 
 
-def test_pipelined_writes_keep_their_order(client, shards, folder):
-    key = shards.key_on(1, folder)
-    add(client, key)
-    move = shards.begin_move([slot_of(key)], 3)
-    calls = []
-    for step in move.copy, move.fence, move.finish, shards.tell:
-        calls += [begin_add(client, key) for _ in range(50)]
-        step()
-    assert [reply_of(call).counter_add.value for call in calls] == list(range(2, 202))
-
-
 def test_pops_wait_again_at_the_target(client, shards, folder):
     key = shards.key_on(1, folder)
     cancelled, served = (client.start("pop", key, 2 * PATIENCE_S) for _ in range(2))
@@ -290,37 +277,6 @@ def test_requests_for_a_slot_without_an_owner_end(connect, client, shards, folde
     move.cancel()
     codes = [str(call.exception(PATIENCE_S)).split(":")[0] for call in (cancelled, *closed)]
     assert codes == ["CANCELLED", "CLOSED", "CLOSED", "CLOSED"]
-
-
-@pytest.mark.parametrize("sessions", [True, False])
-def test_a_lost_answer_is_not_asked_of_the_next_shard(connect, shards, folder, sessions):
-    key, other = shards.key_on(1, folder), shards.key_on(1, folder + "other")
-    with Service(shards[1].leader()) as service:
-        client = connect(service.address, sessions=sessions)
-        add(client, key)
-        service.loses_answers = True
-        lost = begin_add(client, key)
-        wait_until(lambda: shards[1].must(get=kv.Get(key=key.encode())).get.kv.counter == 2, "2")
-        shards.move([slot_of(key), slot_of(other)], 3)
-        shards[1].leader().kill()
-    # This read gets through only after the client has read the new map at another shard.
-    assert client.call(exists=kv.Exists(keys=[other.encode()])).exists.count == 0
-    shards.heal()
-    if sessions:
-        assert reply_of(lost).counter_add.value == 2
-    else:
-        assert str(lost.exception(PATIENCE_S)).startswith("UNKNOWN")
-    assert add(client, key) == [3]
-
-
-def test_a_silent_shard_does_not_disturb_the_others(client, shards, folder):
-    keys = one_on_each(shards, folder)
-    add(client, *keys)
-    shards[2].leader().signal(signal.SIGSTOP)
-    waiting = begin_add(client, keys[1])
-    assert add(client, keys[0], keys[2]) == [2, 2]
-    shards.heal()
-    assert reply_of(waiting).counter_add.value == 2
 
 
 def test_counters_stay_exact_through_moves_and_a_killed_leader(connect, tmp_path):

@@ -673,7 +673,9 @@ static void test_scenarios(void **state)
     (void)state;
     assert_int_equal(glob(KV_SOURCE_DIR "/tests/scenarios/*.txt", 0, NULL, &found), 0);
     for (size_t i = 0; i < found.gl_pathc; i++) {
-        n_scenarios += play_file(found.gl_pathv[i]);
+        if (!strstr(found.gl_pathv[i], "/shards.txt")) {
+            n_scenarios += play_file(found.gl_pathv[i]);
+        }
     }
     globfree(&found);
     printf("%u scenarios\n", n_scenarios);
