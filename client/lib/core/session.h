@@ -124,6 +124,8 @@ void kv_session_on_timer(struct kv_session *session, uint64_t now_ns);
 /* Sets the only endpoint of a session with local_dir, and the secret of its admin.key (1 to 1024
  * bytes). Copies both. The driver calls it before it connects, and ignores the action's address. */
 void kv_session_set_local(struct kv_session *session, const char *address, struct kv_slice secret);
+/* Makes a new session without a user log in as a link between shards. Copies Login.link. */
+void kv_session_set_link(struct kv_session *session, struct kv_slice pass);
 
 enum kv_session_action_kind {
     KV_SESSION_CONNECT,    /* to address; answer with on_connected or on_closed */

@@ -191,6 +191,7 @@ struct kv_credential {
 struct kv_session_login {
     char user[KV_USER_NAME_BYTES_MAX + 1]; /* "": the client has no password */
     bool is_local;                         /* password is the secret of admin.key */
+    bool is_link;                          /* password is Login.link */
     bool has_certificate;
     uint64_t serial; /* the last one drawn; orders secrets and logins */
     struct kv_credential password;

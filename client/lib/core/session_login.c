@@ -100,6 +100,13 @@ void kv_session_set_local(struct kv_session *session, const char *address, struc
     remember(&session->login, &session->login.password, secret);
 }
 
+void kv_session_set_link(struct kv_session *session, struct kv_slice pass)
+{
+    session->login.is_link = true;
+    session->login.has_certificate = false;
+    remember(&session->login, &session->login.password, pass);
+}
+
 /* Returns the secret that the next login presents; NULL: there is none. */
 static struct kv_credential *choose(struct kv_session *session)
 {
@@ -141,6 +148,8 @@ present(struct kv_session_login *login, struct kv_credential *secret, Kv__Login 
         ret_message->token = bytes;
     } else if (login->is_local) {
         ret_message->admin_key = bytes;
+    } else if (login->is_link) {
+        ret_message->link = bytes;
     } else {
         ret_message->user = login->user;
         ret_message->password = bytes;
@@ -392,7 +401,7 @@ static void note_sent(struct kv_session *session,
                       const struct kv_credential *secret)
 {
     endpoint->login.presented = secret->serial;
-    endpoint->login.is_slow = secret != &session->login.token;
+    endpoint->login.is_slow = secret != &session->login.token && !session->login.is_link;
     endpoint->since_ns = session->now_ns;
     kv_session_wake_at(session, kv_credentials_overtake_ns(endpoint));
 }
