@@ -34,7 +34,9 @@ LAYERS = {
     "server": [*BELOW_APIS, *APIS, "server/config", "server/offline"],
     "client/include": [],
     "client/lib": ["common", "tls", "proto"],
-    "client/kvctl": ["common", "tls", "proto", "proto/redis", "client/lib", "server/backups"],
+    # `shard repair --from` loads backups.
+    "client/kvctl": ["common", "tls", "proto", "proto/redis", "client/lib", "server/backups",
+                     "server/offline"],
     "client/kvbench": ["common", "tls", "proto"],
 }
 # The same within a layer: folder -> the folders beside it that it may include. No folder includes a

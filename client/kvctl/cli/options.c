@@ -705,6 +705,13 @@ const struct kvctl_option kvctl_options[] = {
      "N=W,...",
      "shard N gets W shares of the slots (default 1)"},
     {KVCTL_TO_SHARD, "to", NULL, 0, KVCTL_STRING, "N", "the shard that gets the slots"},
+    {KVCTL_LINK,
+     "link",
+     NULL,
+     0,
+     KVCTL_FLAG,
+     NULL,
+     "also link the shards, as soon as all of them can"},
     {KVCTL_RETRY_GRACE,
      "grace",
      NULL,
@@ -719,6 +726,14 @@ const struct kvctl_option kvctl_options[] = {
      KVCTL_STRINGS,
      "SLOTS=N",
      "shard N gets these slots, which have no clear owner; can be repeated"},
+    {KVCTL_FROM_BACKUP,
+     "from",
+     NULL,
+     0,
+     KVCTL_STRING,
+     "PATH",
+     "take the slots that no shard has from this backup set, with their keys"},
+    {KVCTL_FROM_SHARD, "from", NULL, 0, KVCTL_STRING, "N", "copy from shard N (default 1)"},
 };
 const size_t kvctl_n_options = sizeof kvctl_options / sizeof kvctl_options[0];
 

@@ -185,8 +185,11 @@ enum kvctl_option_id {
     KVCTL_HOME,
     KVCTL_WEIGHT,
     KVCTL_TO_SHARD,
+    KVCTL_LINK,
     KVCTL_RETRY_GRACE,
     KVCTL_GIVE,
+    KVCTL_FROM_BACKUP,
+    KVCTL_FROM_SHARD,
     KVCTL_N_OPTIONS,
 };
 
