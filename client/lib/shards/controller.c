@@ -1,5 +1,6 @@
 #include "client/lib/shards/controller.h"
 
+#include "common/limits.h"
 #include "common/math/min_max.h"
 #include "proto/bytes.h"
 
@@ -13,6 +14,7 @@ enum {
     ROUND_MS = 200,
     ANSWERS_MS = 50, /* from the questions of a round to its hints */
     STALE_MS = 1000, /* an older state says nothing about its shard */
+    FAIL_MS = 2000,  /* without a state, until a shard counts as failed; elections take less */
     STILL_MS = 1000, /* a move that stands for so long has lost its mover */
     REPORT_MS = 10000,
     MOVE_REPORT_MS = 1000,
@@ -27,6 +29,12 @@ struct shard {
     uint64_t moved_ns; /* when its move last changed */
     enum task due, asked;
     int failures[SET + 1]; /* the last status of each task, so that only changes are logged */
+
+    uint64_t fail_ns; /* when it counts as failed; 0: it answers */
+    bool has_failed;
+    /* Its entry in the hints while it has failed. */
+    Kv__Shard entry;
+    Kv__ShardMember members[KV_MEMBERS_MAX], *member_list[KV_MEMBERS_MAX];
 
     struct kv_mover *mover; /* of a move from this shard */
     uint64_t mover_serial;
@@ -98,6 +106,26 @@ void kv_shard_hints_of(const Kv__ShardMap *base,
     }
 }
 
+/* Returns a copy of the entry in which no member is reachable. */
+static Kv__Shard *failed_entry(struct shard *shard, const Kv__Shard *entry)
+{
+    shard->entry = *entry;
+    shard->entry.members = shard->member_list;
+    shard->entry.n_members = kv_min_size(entry->n_members, KV_MEMBERS_MAX);
+    for (size_t i = 0; i < shard->entry.n_members; i++) {
+        shard->members[i] = *entry->members[i];
+        shard->members[i].reachable = false;
+        shard->member_list[i] = &shard->members[i];
+    }
+    return &shard->entry;
+}
+
+/* Tells whether the entry of the hints is the shard's own answer. */
+static bool is_fresh(const struct shard *shard, const Kv__Shard *entry)
+{
+    return shard->state && shard->state->self == entry;
+}
+
 /* Makes the hints from the list of the lowest shard that answers. False: none does. */
 static bool make_hints(struct kv_controller *controller)
 {
@@ -110,10 +138,19 @@ static bool make_hints(struct kv_controller *controller)
         states[n] = controller->shards[n].state;
         controller->base = states[n] ? states[n] : controller->base;
     }
-    if (controller->base) {
-        kv_shard_hints_of(controller->base->map, states, &controller->hints);
+    if (!controller->base) {
+        return false;
     }
-    return controller->base != NULL;
+    kv_shard_hints_of(controller->base->map, states, &controller->hints);
+    for (size_t i = 0; i < controller->hints.map.n_shards; i++) {
+        Kv__Shard **entry = &controller->hints.shards[i];
+        struct shard *shard = &controller->shards[(*entry)->number];
+
+        if (shard->has_failed && !is_fresh(shard, *entry)) {
+            *entry = failed_entry(shard, *entry);
+        }
+    }
+    return true;
 }
 
 /* Leaves the counts out, which change all the time. */
@@ -186,6 +223,20 @@ static void forget_state(struct kv_controller *controller, struct shard *shard)
     controller->base = NULL;
 }
 
+static void judge(struct kv_controller *controller, uint64_t now_ns, const Kv__Shard *entry)
+{
+    struct shard *shard = &controller->shards[entry->number];
+
+    if (is_fresh(shard, entry)) {
+        shard->fail_ns = 0;
+        shard->has_failed = false;
+    } else if (shard->fail_ns == 0) {
+        shard->fail_ns = now_ns + FAIL_MS * NS_PER_MS;
+    } else {
+        shard->has_failed = now_ns >= shard->fail_ns;
+    }
+}
+
 static void plan_questions(struct kv_controller *controller, uint64_t now_ns)
 {
     for (unsigned n = 1; n <= KV_SHARDS_MAX; n++) {
@@ -204,6 +255,7 @@ static void plan_questions(struct kv_controller *controller, uint64_t now_ns)
     }
     for (size_t i = 0; i < controller->hints.map.n_shards; i++) {
         controller->shards[controller->hints.shards[i]->number].due = GET;
+        judge(controller, now_ns, controller->hints.shards[i]);
     }
 }
 
@@ -238,7 +290,7 @@ static void plan_hints(struct kv_controller *controller, uint64_t now_ns)
         struct shard *shard = &controller->shards[hints->shards[i]->number];
         const Kv__ShardState *state = shard->state;
 
-        if (!state || state->self != hints->shards[i]) {
+        if (!is_fresh(shard, hints->shards[i])) {
             continue;
         }
         if (shard->told_ns <= shard->heard_ns &&
