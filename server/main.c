@@ -24,6 +24,7 @@
 #include "server/ports.h"
 #include "server/process.h"
 #include "server/security.h"
+#include "server/shard_file.h"
 #include "server/turn_cpu.h"
 #include "server/users.h"
 #include "server/warnings.h"
@@ -65,6 +66,7 @@ struct app {
     struct kv_worker_thread *read_worker;
     struct kv_security security;
     struct kv_users_host users;
+    struct kv_shard_file shard_file;
     struct kv_warnings warnings;
     struct kv_transport *transport;
     struct kv_server *server;
@@ -411,6 +413,9 @@ static void on_check(uv_check_t *check)
         uv_now(&app->loop) - app->published_ms >= PUBLISH_INTERVAL_MS) {
         publish(app);
     }
+    if (app->was_serving) {
+        kv_shard_file_turn(&app->shard_file, app->node);
+    }
     kv_server_flush(app->server);
     kv_turn_cpu_note(&app->turn_cpu, now_ns());
     if (app->node_stopped) {
@@ -647,6 +652,10 @@ static int start(struct app *app, struct kv_error *ret_error)
                                                       app->transport,
                                                       kv_disk_posix_disk(app->disk)},
                         app->node);
+    app->shard_file = (struct kv_shard_file){.disk = kv_disk_posix_disk(app->disk),
+                                             .worker = kv_worker_of(app->file_worker),
+                                             .server = app->server};
+    kv_shard_file_start(&app->shard_file, app->node);
     if (kv_server_start(app->server, app->node, ret_error) != 0 ||
         announce_ports(app, ret_error) != 0) {
         return EXIT_CANNOT_START;
@@ -685,6 +694,7 @@ static void stop(struct app *app)
     uv_run(&app->loop, UV_RUN_DEFAULT);
     (void)uv_loop_close(&app->loop);
     kv_server_free(app->server);
+    kv_shard_file_deinit(&app->shard_file);
     kv_security_free(&app->security);
     kv_disk_posix_close(app->disk);
 }

@@ -3,13 +3,23 @@
 #include "common/format.h"
 #include "common/log.h"
 #include "common/text/spelling.h"
+#include "proto/shards/slot.h"
 #include "server/machine/access/users.h"
+#include "server/node/shards/report.h"
 #include "server/process.h"
 
 #include <inttypes.h>
 #include <string.h>
 
-enum kind { DATA_GONE, STORE_FULL, STORE_NEARLY_FULL, LIMIT_ABOVE_MEMORY, TLS_FILES, OPTIONS };
+enum kind {
+    DATA_GONE,
+    STORE_FULL,
+    STORE_NEARLY_FULL,
+    LIMIT_ABOVE_MEMORY,
+    PIPELINED_ASK,
+    TLS_FILES,
+    OPTIONS,
+};
 
 /* The log and the alerts know a kind by its name. */
 static const char *const names[KV_WARNING_KINDS] = {
@@ -17,6 +27,7 @@ static const char *const names[KV_WARNING_KINDS] = {
     [STORE_FULL] = "store-full",
     [STORE_NEARLY_FULL] = "store-nearly-full",
     [LIMIT_ABOVE_MEMORY] = "data-limit-above-memory",
+    [PIPELINED_ASK] = "ask-in-pipeline",
     [TLS_FILES] = "tls-files",
     [OPTIONS] = "options",
 };
@@ -30,6 +41,7 @@ enum {
     FULL_ROOM_PERCENT = 10,
     /* Hosts of one size differ by a few percent, and the first leader's memory sets the limit. */
     MEMORY_TOLERANCE_PERCENT = 10,
+    ASK_WARNING_MS = 10 * 60 * 1000, /* after the last such command */
 };
 
 static uint64_t percent_of(uint64_t bytes, unsigned percent)
@@ -126,6 +138,21 @@ static void look_at_memory(const struct kv_warnings *warnings,
     }
 }
 
+static void look_at_asks(const struct kv_node *node, struct kv_warning_list *found)
+{
+    const struct kv_slice what = kv_node_recent_asks(node, ASK_WARNING_MS);
+    const uint8_t *end = memchr(what.data, ' ', what.size);
+
+    if (end) {
+        add(found,
+            PIPELINED_ASK,
+            "Redis commands such as %.*s get ASK for a home name in a pipeline or transaction, "
+            "where some clients do not follow it: see kvctl shard report",
+            (int)(end - what.data),
+            (const char *)what.data);
+    }
+}
+
 static void add_of_tls_files(void *list, const char *text)
 {
     add(list, TLS_FILES, "%s", text);
@@ -179,6 +206,9 @@ look(struct kv_warnings *warnings, const struct kv_node *node, const struct kv_n
     }
     look_at_store(&warnings->current, &status->settings, kept_bytes, &found);
     look_at_memory(warnings, status, &found);
+    if (status->shard.number > KV_HOME_SHARD) {
+        look_at_asks(node, &found);
+    }
     kv_security_warn_of_files(warnings->security, add_of_tls_files, &found);
     kv_security_warn_of_options(warnings->security,
                                 warnings->config,

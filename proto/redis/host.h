@@ -55,6 +55,8 @@ struct kv_redis_facts {
     bool is_cut_off; /* from a majority of the voters */
     uint64_t cluster_id;
     uint32_t shard;     /* its number; 0: it is none */
+    uint64_t handovers; /* of that shard: rises whenever it gains or loses slots */
+    bool lacks_map;     /* the node of a shard starts, and has not saved its last map */
     uint64_t leader_id; /* 0: unknown */
     struct kv_redis_node self;
     struct kv_redis_node others[KV_MEMBERS_MAX]; /* whose address is known */

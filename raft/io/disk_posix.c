@@ -384,6 +384,7 @@ static bool is_name_of_kvd(const char *name)
                                            "promises",
                                            "admin.key",
                                            "users-on",
+                                           "shard-map",
                                            "open-to-private",
                                            "lost-[0-9]*Z"};
     const char *dot = strrchr(name, '.');

@@ -299,6 +299,8 @@ struct kv_server {
     const char *socket_path; /* of the Unix socket, which is removed at the end; NULL: none */
     uv_mutex_t lock;         /* of status, shards and goodbye_address */
     _Atomic(const struct kv_shard_table *) shards; /* one reference; only the core writes it */
+    _Atomic(const struct kv_shard_table *) shown_shards; /* of kv_server_show_shards() */
+    uint64_t handovers; /* of the shard, as of `shards`; under the lock */
     struct kv_node_status status;
     uint64_t peak_bytes;             /* the most that a status has had as used */
     uint64_t led_term;               /* core: the last one in which a status has had a leader */
@@ -404,6 +406,8 @@ void kv_net_answer_with(struct kv_net_request *request,
 /* --- shards.c --- */
 /* Core, before the answers of a turn leave. Takes NULL. */
 void kv_server_publish_shards(struct kv_server *server, const struct kv_shard_table *table);
+/* Tells whether this is a starting node of a shard whose table may be of any age. Any thread. */
+bool kv_server_lacks_map(const struct kv_server *server, const struct kv_node_status *status);
 void kv_net_thread_refresh_shards(struct kv_net_thread *thread);
 
 /* --- id_table.c --- */

@@ -700,6 +700,7 @@ void kv_server_free(struct kv_server *server)
     if (!server->options.logins_of) {
         kv_logins_close(server->logins);
     }
+    kv_server_show_shards(server, NULL);
     kv_server_publish_shards(server, NULL);
     uv_mutex_destroy(&server->lock);
     server->node = NULL;

@@ -86,6 +86,8 @@ void kv_server_flush(struct kv_server *server);
 bool kv_server_wants_status(struct kv_server *server);
 /* Core: what hellos and admission tell from now on. */
 void kv_server_publish(struct kv_server *server, const struct kv_node_status *status);
+/* Core: borrows a table that clients see instead of the node's, until a call with NULL. */
+void kv_server_show_shards(struct kv_server *server, const struct kv_shard_table *table);
 /* Before the start: says how the core gets its state for /metrics, as in struct kv_http_options. */
 void kv_server_set_status_source(struct kv_server *server,
                                  bool (*get_status)(void *arg,

@@ -1,15 +1,32 @@
 /* Hands the table of a shard from the core to the network threads. */
-#include "server/machine/store/shards/table.h"
+#include "server/config/config.h"
+#include "server/machine/commands/shards/slots.h"
 #include "server/net/net_internal.h"
+
+void kv_server_show_shards(struct kv_server *server, const struct kv_shard_table *table)
+{
+    server->shown_shards = table;
+}
+
+bool kv_server_lacks_map(const struct kv_server *server, const struct kv_node_status *status)
+{
+    return !status->has_caught_up && !server->shown_shards &&
+           (server->shards || server->options.config->sharded);
+}
 
 void kv_server_publish_shards(struct kv_server *server, const struct kv_shard_table *table)
 {
     const struct kv_shard_table *former =
         atomic_load_explicit(&server->shards, memory_order_relaxed);
 
+    table = server->shown_shards ? server->shown_shards : table;
     if (table != former) {
+        const struct kv_shards *shards =
+            table ? kv_machine_shards(kv_node_machine(server->node)) : NULL;
+
         uv_mutex_lock(&server->lock);
         server->shards = kv_shard_table_hold(table);
+        server->handovers = shards ? shards->handovers : 0;
         uv_mutex_unlock(&server->lock);
         kv_shard_table_release(former);
     }

@@ -3,6 +3,7 @@
 #include "client/kvctl/cli/login.h"
 #include "client/kvctl/shards/shards.h"
 #include "client/lib/bytes.h"
+#include "common/format.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -10,9 +11,9 @@
 enum { ROWS_MAX = KV_MEMBERS_MAX * KV_TRIAL_ROWS_MAX };
 
 struct report {
-    Kv__Reply *replies[KV_MEMBERS_MAX]; /* owned; NULL: that member has not answered */
-    Kv__ShardRefusal *rows[ROWS_MAX];   /* in the replies */
-    size_t n_rows;
+    Kv__Reply *replies[KV_SHARDS_MAX * KV_MEMBERS_MAX]; /* owned */
+    Kv__ShardRefusal *rows[ROWS_MAX];                   /* in the replies */
+    size_t n_replies, n_rows;
     uint64_t others;
 };
 
@@ -32,6 +33,10 @@ static const struct reason {
     {"leased-keys", "leased keys outside home, whose slots cannot move: add a home prefix", true},
     {"retained-topics", "retained topics outside home: add a home prefix", true},
     {"client", "a client that does not route: upgrade its library", false},
+    {"ask",
+     "a home name in a Redis pipeline or transaction, where some clients do not follow ASK: add a "
+     "tag whose slot is on shard 1, such as {configs}",
+     false},
 };
 
 static struct reason reason_of(const Kv__ShardRefusal *row)
@@ -101,31 +106,109 @@ static void print_row(struct kvctl_out *out, const Kv__ShardRefusal *row)
     kvctl_out_end(out);
 }
 
-static void print_report(struct kvctl_shards *shards, const struct report *report)
+/* Prints the redirects, or the other rows. Returns their number. */
+static size_t print_rows(struct kvctl_out *out, const struct report *report, bool of_redirects)
 {
-    struct kvctl_out out = kvctl_out_of(shards->kvctl);
+    size_t n = 0;
+
+    kvctl_out_begin_list(out, of_redirects ? "redirects" : "refusals");
+    for (size_t i = 0; i < report->n_rows; i++) {
+        if ((strcmp(report->rows[i]->reason, "ask") == 0) == of_redirects) {
+            print_row(out, report->rows[i]);
+            n++;
+        }
+    }
+    kvctl_out_end_list(out);
+    return n;
+}
+
+/* Returns the number of refusals. A redirect is only a warning. */
+static size_t print_report(struct kvctl_shards *shards, const struct report *report)
+{
+    struct kvctl_out out = kvctl_out_of(shards->kvctl), warnings;
+    size_t n;
 
     kvctl_out_begin(&out, NULL);
     kvctl_out_show(&out, KVCTL_IN_JSON);
-    kvctl_out_begin_list(&out, "refusals");
-    for (size_t i = 0; i < report->n_rows; i++) {
-        print_row(&out, report->rows[i]);
-    }
-    kvctl_out_end_list(&out);
+    n = print_rows(&out, report, false);
     kvctl_out_u64(&out, "others", report->others);
+    warnings = out;
+    warnings.file = shards->kvctl->err;
+    (void)print_rows(out.format == KVCTL_JSON ? &out : &warnings, report, true);
     kvctl_out_end(&out);
     if (report->others > 0) {
         kvctl_shards_note(shards,
                           "%" PRIu64 " more requests found no row: mend these, and use --reset",
                           report->others);
     }
+    return n;
+}
+
+/* Returns an exit code. */
+static int
+ask_members(struct kvctl_shards *shards, const struct kvctl_members *members, struct report *report)
+{
+    Kv__ShardReport command = KV__SHARD_REPORT__INIT;
+    const Kv__Request *request = KVCTL_REQUEST(SHARD_REPORT, shard_report, &command);
+    int code = KVCTL_OK;
+
+    command.reset = shards->kvctl->args.set[KVCTL_RESET];
+    for (size_t i = 0; i < members->n; i++) {
+        Kv__Reply *reply = NULL;
+        struct kv_error error;
+
+        if (kvctl_ask_member(shards->kvctl, &members->list[i], request, &reply, &error) != 0) {
+            kvctl_shards_note(shards,
+                              "the rows of node %" PRIu64 " are missing: %s",
+                              members->list[i].id,
+                              error.message);
+            code = kvctl_exit_of(error.status, false);
+            kv_reply_free(reply);
+            continue;
+        }
+        report->replies[report->n_replies++] = reply;
+        report->others += reply->shard_report->others;
+        for (size_t k = 0; k < reply->shard_report->n_refusals; k++) {
+            add_row(report, reply->shard_report->refusals[k]);
+        }
+    }
+    return code;
+}
+
+static void list_members(const Kv__Shard *shard, struct kvctl_members *ret_members)
+{
+    for (ret_members->n = 0;
+         ret_members->n < shard->n_members && ret_members->n < KV_MEMBERS_MAX;) {
+        const Kv__ShardMember *listed = shard->members[ret_members->n];
+        struct kvctl_member *member = &ret_members->list[ret_members->n++];
+
+        member->id = listed->node_id;
+        kv_format(member->address, sizeof member->address, "%s", listed->client_address);
+    }
+}
+
+/* Returns the exit code of shard 1. The other shards have only redirects. */
+static int ask_shards(struct kvctl_shards *shards, struct report *report)
+{
+    struct kvctl_members members;
+
+    for (uint32_t n = KV_HOME_SHARD + 1; n <= KV_SHARDS_MAX; n++) {
+        const Kv__ShardState *state = shards->states.of[n];
+
+        if (state) {
+            list_members(state->self, &members);
+        }
+        if (shards->listed[n] && (!state || ask_members(shards, &members, report) != KVCTL_OK)) {
+            kvctl_shards_note(shards, "the rows of shard %u are incomplete", n);
+        }
+    }
+    list_members(shards->states.of[KV_HOME_SHARD]->self, &members);
+    return ask_members(shards, &members, report);
 }
 
 int kvctl_shard_report(struct kvctl_shards *shards)
 {
     struct kvctl *kvctl = shards->kvctl;
-    Kv__ShardReport command = KV__SHARD_REPORT__INIT;
-    const Kv__Request *request = KVCTL_REQUEST(SHARD_REPORT, shard_report, &command);
     struct report report = {.n_rows = 0};
     struct kvctl_members members;
     int code = kvctl_shards_survey(shards);
@@ -135,31 +218,17 @@ int kvctl_shard_report(struct kvctl_shards *shards)
     if (code != KVCTL_OK) {
         return code;
     }
-    command.reset = kvctl->args.set[KVCTL_RESET];
-    for (size_t i = 0; i < members.n; i++) {
-        struct kv_error error;
-
-        if (kvctl_ask_member(kvctl, &members.list[i], request, &report.replies[i], &error) != 0) {
-            kvctl_shards_note(shards,
-                              "the rows of node %" PRIu64 " are missing: %s",
-                              members.list[i].id,
-                              error.message);
-            code = kvctl_exit_of(error.status, false);
-            continue;
-        }
-        report.others += report.replies[i]->shard_report->others;
-        for (size_t k = 0; k < report.replies[i]->shard_report->n_refusals; k++) {
-            add_row(&report, report.replies[i]->shard_report->refusals[k]);
-        }
-    }
-    print_report(shards, &report);
-    if (code == KVCTL_OK && report.n_rows == 0 && kvctl->args.format == KVCTL_TEXT) {
+    code = shards->states.of[KV_HOME_SHARD]->map->n_shards > 1 && !kvctl->login->local_dir
+               ? ask_shards(shards, &report)
+               : ask_members(shards, &members, &report);
+    if (print_report(shards, &report) == 0 && code == KVCTL_OK &&
+        kvctl->args.format == KVCTL_TEXT) {
         fputs(shards->states.of[KV_HOME_SHARD]->mode == KV__SHARD_MODE__SHARDS_TRIAL
                   ? "nothing would have been refused\n"
                   : "no request is counted: the mode is on, not trial\n",
               kvctl->out);
     }
-    for (size_t i = 0; i < members.n; i++) {
+    for (size_t i = 0; i < report.n_replies; i++) {
         kv_reply_free(report.replies[i]);
     }
     return code;

@@ -416,6 +416,7 @@ struct topology {
     struct kv_redis_facts facts;
     struct kv_redis_map map;
     bool is_known[UINT8_MAX + 1];
+    bool serves[KV_SHARDS_MAX + 1];
     size_t n_shards, n_nodes;
 };
 
@@ -457,6 +458,9 @@ static void answer_with(struct kv_redis_call *call,
     }
     for (uint32_t number = 0; number <= KV_SHARDS_MAX; number++) {
         all.is_known[number] = find_shard(&all, number, &shard);
+        all.serves[number] = number == all.map.number
+                                 ? all.facts.is_serving
+                                 : all.is_known[number] && shard.nodes[0].is_connected;
         all.n_shards += all.is_known[number];
         all.n_nodes += shard.n_nodes;
     }
@@ -471,6 +475,9 @@ static bool next_run_of(const struct topology *all, struct run *run)
 {
     const uint8_t *owners = all->map.owners, *first;
 
+    if (all->facts.lacks_map) {
+        return false;
+    }
     if (!owners) {
         *run = (struct run){.first = run->end, .end = KV_SLOTS};
         return run->first == 0;
@@ -503,27 +510,39 @@ static const char *format_member(const struct kv_redis_shard *shard, size_t i, c
     return format_shard_id(shard->number, shard->cluster_id, shard->nodes[i].id, id);
 }
 
+/* The failure of another shard leaves the state ok, as with cluster-require-full-coverage no.
+ * Otherwise ioredis would not connect. GLIDE scans a node again if its epoch has changed. */
 static void write_info(struct kv_redis_call *call, const struct topology *all)
 {
+    const bool is_sharded = kv_redis_is_sharded(call) || all->facts.lacks_map;
     bool has_slots[KV_SHARDS_MAX + 1] = {0};
-    unsigned n_slots = 0, size = 0;
-    char text[LINE_BYTES];
+    unsigned n_slots = 0, n_ok = 0, size = 0;
+    char text[2 * LINE_BYTES], of_shards[LINE_BYTES];
 
     for (struct run run = {0}; next_run(all, &run);) {
         n_slots += run.end - run.first;
+        n_ok += all->serves[run.owner] ? run.end - run.first : 0;
         size += !has_slots[run.owner];
         has_slots[run.owner] = true;
     }
+    snprintf(of_shards,
+             sizeof of_shards,
+             "cluster_slots_pfail:0\r\ncluster_slots_fail:%u\r\n"
+             "cluster_current_epoch:%" PRIu64 "\r\ncluster_my_epoch:%" PRIu64 "\r\n",
+             n_slots - n_ok,
+             all->facts.handovers,
+             all->facts.handovers);
     snprintf(text,
              sizeof text,
              "cluster_enabled:%d\r\ncluster_state:%s\r\ncluster_slots_assigned:%u\r\n"
-             "cluster_slots_ok:%u\r\ncluster_known_nodes:%zu\r\ncluster_size:%u\r\n",
-             kv_redis_is_sharded(call),
+             "cluster_slots_ok:%u\r\ncluster_known_nodes:%zu\r\ncluster_size:%u\r\n%s",
+             is_sharded,
              all->facts.is_serving && n_slots == KV_SLOTS ? "ok" : "fail",
              n_slots,
-             all->facts.is_serving ? n_slots : 0,
+             n_ok,
              all->n_nodes,
-             size);
+             size,
+             is_sharded ? of_shards : "");
     kv_redis_write_verbatim(call->out, kv_slice_str(text));
 }
 
@@ -554,6 +573,15 @@ static void write_slots(struct kv_redis_call *call, const struct topology *all)
 
     for (struct run run = {0}; next_run(all, &run);) {
         n++;
+    }
+    /* Clients would take an empty map, and lose all shards. After an error they ask another node.
+     */
+    if (n == 0) {
+        kv_redis_write_error(out,
+                             "CLUSTERDOWN this node has no map of the slots: %s",
+                             all->facts.lacks_map ? "it has not caught up since its start"
+                                                  : "see kvctl shard list");
+        return;
     }
     kv_redis_write_array(out, n);
     for (struct run run = {0}; next_run(all, &run) && find_shard(all, run.owner, &shard);) {

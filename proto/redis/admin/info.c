@@ -170,10 +170,12 @@ add_memory(struct kv_redis_call *call, const struct kv_redis_facts *facts, struc
 static void
 add_persistence(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
 {
+    /* ioredis waits for a node that loads, also with its first question about the whole cluster. */
     add(text,
         "loading:%d\r\nasync_loading:0\r\nrdb_bgsave_in_progress:0\r\nrdb_last_bgsave_status:ok\r\n"
         "aof_enabled:1\r\naof_rewrite_in_progress:0\r\naof_last_write_status:ok\r\n",
-        !facts->is_serving);
+        !facts->is_serving && !facts->lacks_map &&
+            call->client->shard_mode != KV__SHARD_MODE__SHARDS_ON);
     add_number(text, "rdb_changes_since_last_save", facts->keyspace.unsaved_revisions);
     /* As of LASTSAVE: each write is on disk before it is answered. */
     add_number(text, "rdb_last_save_time", call->host->unix_us() / 1000000);
@@ -292,8 +294,7 @@ add_replication(struct kv_redis_call *call, const struct kv_redis_facts *facts, 
 static void
 add_cluster(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
 {
-    (void)facts;
-    add_number(text, "cluster_enabled", kv_redis_is_sharded(call));
+    add_number(text, "cluster_enabled", kv_redis_is_sharded(call) || facts->lacks_map);
 }
 
 static void

@@ -101,7 +101,8 @@ static bool check(struct resp_conn *resp, struct kv_redis_call *call)
     if (verdict->status != 0) {
         kv_redis_refuse(call, verdict->status, verdict->error.message, verdict->limit);
     }
-    return verdict->status == 0;
+    return verdict->status == 0 &&
+           !(resp->conn.thread->shards && kv_resp_redirect_alone(resp, call));
 }
 
 /* Asks the core, now or when the commands before are answered. KV_NO_MEMORY, KV_BUSY. */
@@ -243,6 +244,10 @@ static KV_INLINE int run(struct resp_conn *resp,
     resp->began_pause = !resp->was_paused && has_client_pause(call);
     kv_stats_add(&resp->conn.thread->stats.requests, 1);
     kv_redis_monitor(call);
+    if (resp->conn.thread->shards &&
+        (rest->size > 0 || resp->client.in_multi || !kv_pipeline_is_idle(&resp->conn))) {
+        kv_resp_note_pipelined(resp, call);
+    }
     /* A larger command has no copy, and is gone from the input. */
     if (call->is_secret && words->bytes.size <= KV_COPY_BYTES_MAX) {
         kv_login_cleanse_input(&resp->conn,

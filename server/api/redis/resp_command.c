@@ -106,6 +106,9 @@ group(struct kv_conn *conn, struct kv_pipeline_command *first, void *const *call
     for (uint32_t i = 1; i < n; i++) {
         kv_redis_monitor(members[i]);
     }
+    for (uint32_t i = 1; conn->thread->shards && i < n; i++) {
+        kv_resp_note_pipelined((struct resp_conn *)conn, members[i]);
+    }
     describe(first, whole);
     return true;
 }

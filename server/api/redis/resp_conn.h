@@ -11,6 +11,15 @@
 extern const struct kv_api kv_api_redis, kv_api_sentinel;
 extern const struct kv_protocol kv_protocol_redis, kv_protocol_sentinel;
 
+enum { KV_RESP_ASKS_MAX = 32 }; /* between two turns of the core; further kinds go uncounted */
+
+/* Commands of one kind for kv_node_note_asks(). */
+struct kv_resp_asks {
+    char user[KV_USER_NAME_BYTES_MAX + 1];
+    char what[KV_TRIAL_NAME_BYTES + 1];
+    uint64_t count;
+};
+
 /* What all connections of the port share. */
 struct kv_resp_server {
     struct kv_redis_host host;
@@ -18,6 +27,8 @@ struct kv_resp_server {
     _Atomic uint64_t n_clients; /* ever: their ids */
     atomic_bool is_overfull;    /* kv_node_is_overfull(), before the last answers left the core */
     struct kv_scripts *scripts; /* the stored ones, during a CLIENT PAUSE; under the lock */
+    struct kv_resp_asks asks[KV_RESP_ASKS_MAX]; /* under the lock */
+    atomic_size_t n_asks;
 };
 
 /* What its connections on one thread share. */
@@ -241,6 +252,14 @@ void kv_resp_topic_done(struct resp_conn *resp, const struct kv_net_request *req
 void kv_resp_tell_leader(struct resp_conn *resp);
 /* The client goes, or has sent RESET. */
 void kv_resp_leave_topics(struct resp_conn *resp);
+
+/* --- resp_redirects.c: only on a shard --- */
+/* Redirects a request for another shard while this node does not serve. True: it is answered. */
+bool kv_resp_redirect_alone(struct resp_conn *resp, struct kv_redis_call *call);
+/* Counts a command of a pipeline or transaction, if it gets ASK. */
+void kv_resp_note_pipelined(struct resp_conn *resp, const struct kv_redis_call *call);
+/* Core: hands these counts to the node. */
+void kv_resp_report_asks(struct kv_server *server);
 
 /* --- resp_tracking.c --- */
 /* After a command is translated: submits another tracker, if the client needs one. On an error

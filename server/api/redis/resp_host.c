@@ -156,6 +156,8 @@ static void fill_facts(void *arg, struct kv_redis_facts *ret_facts)
         .memory = server->status.memory,
         .cluster_id = server->status.cluster_id,
         .shard = server->shards ? server->shards->number : 0,
+        .handovers = server->handovers,
+        .lacks_map = kv_server_lacks_map(server, &server->status),
         .leader_id = server->status.leader_id,
         .self = {.id = server->status.node_id, .is_connected = true},
         .is_serving = server->status.serving,
@@ -333,6 +335,9 @@ static void core_turn(struct kv_server *server)
     atomic_store_explicit(
         &shared->is_overfull, kv_node_is_overfull(server->node), memory_order_relaxed);
     kv_resp_share_scripts(server);
+    if (shared->n_asks > 0) {
+        kv_resp_report_asks(server);
+    }
     if (keys_max > 0 && !kv_node_limit_tracking(server->node, (uint64_t)keys_max)) {
         kv_wakeup_send(&server->wake);
     }

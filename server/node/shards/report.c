@@ -1,4 +1,6 @@
 /* ShardReport: what the mode on would refuse. Its rows are kept like those of AuthReport. */
+#include "server/node/shards/report.h"
+
 #include "common/math/min_max.h"
 #include "server/machine/access/users.h"
 #include "server/machine/commands/shards/slots.h"
@@ -34,6 +36,29 @@ void kv_node_note_shard_trial(void *arg, const struct kv_slot_refusal *refusal)
     if (row) {
         row->other_size = copy_name(refusal->other, row->other);
     }
+}
+
+void kv_node_note_asks(struct kv_node *node, const char *user, struct kv_slice what, uint64_t n)
+{
+    const struct kv_trial_refusal asks = {.user = user, .right = "ask", .name = what};
+    struct kv_trial_row *row = kv_trial_note(node, &node->shard_trial, &asks);
+
+    if (row) {
+        row->count += n - 1;
+    }
+}
+
+struct kv_slice kv_node_recent_asks(const struct kv_node *node, uint64_t time_ms)
+{
+    for (size_t i = 0; i < node->shard_trial.n; i++) {
+        const struct kv_trial_row *row = &node->shard_trial.rows[i];
+
+        if (strcmp(row->right, "ask") == 0 &&
+            row->newest_ms + time_ms > kv_node_now_ns(node) / 1000000) {
+            return kv_slice_of(row->example, row->example_size);
+        }
+    }
+    return kv_slice_str("");
 }
 
 struct report {

@@ -4,6 +4,7 @@
 #define KV_TESTS_REDIS_NODE_H
 
 #include "server/node/node.h"
+#include "server/node/shards/report.h"
 
 void kv_node_track(struct kv_node *node, const struct kv_op *op, int64_t reply_revision)
 {
@@ -28,6 +29,11 @@ bool kv_node_is_overfull(const struct kv_node *node)
 {
     (void)node;
     return false;
+}
+
+void kv_node_note_asks(struct kv_node *node, const char *user, struct kv_slice what, uint64_t n)
+{
+    (void)node, (void)user, (void)what, (void)n;
 }
 
 const struct kv_shard_table *kv_node_shard_table(const struct kv_node *node)
