@@ -81,6 +81,7 @@ struct round {
     uint32_t shards[KV_SHARDS_MAX];
     size_t n_shards; /* 0: not known yet, or the cluster is no shard */
     size_t n_failed;
+    bool has_home_failed;
     char failed[4 * KV_SHARDS_MAX]; /* their numbers */
     int status;                     /* of the first failure */
 };
@@ -200,6 +201,7 @@ note_failure(struct kvctl *kvctl, struct round *round, uint32_t shard, const str
                      kv_status_name(error->status),
                      error->message);
     kv_format(round->failed + used, sizeof round->failed - used, "%s%u", used ? "," : "", shard);
+    round->has_home_failed |= shard == KV_HOME_SHARD;
     round->status = round->n_failed++ == 0 ? error->status : round->status;
 }
 
@@ -269,9 +271,11 @@ int kvctl_send(struct kvctl *kvctl,
         return round.n_failed ? kv_error_set(ret_error, round.status, "it failed on all shards")
                               : 0;
     }
-    return kv_error_set(ret_error,
-                        round.status,
-                        "it failed on shard %.300s, and is done on the others: repeat it with "
-                        "--shard N, or run `kvctl shard sync`",
-                        round.failed);
+    return kv_error_set(
+        ret_error,
+        round.status,
+        "it failed on shard %.300s, and is done on the others: repeat it there with "
+        "--shard N%s",
+        round.failed,
+        round.has_home_failed ? ". Until then `kvctl shard sync` would undo it" : "");
 }

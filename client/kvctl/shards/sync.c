@@ -4,6 +4,7 @@
 #include "client/kvctl/cli/login.h"
 #include "client/kvctl/shards/shards.h"
 #include "client/lib/bytes.h"
+#include "common/format.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -392,10 +393,32 @@ static int send_item(struct kvctl_shards *shards, uint32_t shard, const struct i
     return status;
 }
 
-/* Returns 1 if the shards differed. Deletes last, so that a root user always remains. */
-static int compare(
-    struct kvctl_shards *shards, uint32_t from, uint32_t to, enum kvctl_common kind, bool copies)
+/* What compare() does with a difference. */
+enum action { NOTHING, TELL, COPY };
+
+static void tell(const struct catalog *present,
+                 enum kvctl_common kind,
+                 const char *verb,
+                 const struct item *item)
 {
+    const struct kvctl *kvctl = present->shards->kvctl;
+    FILE *file = kvctl->err;
+
+    fflush(kvctl->out);
+    fprintf(file, "shard %u, %s: %s", present->shard, kinds[kind].name, verb);
+    fputs(item->name.len > 0 ? " " : "", file);
+    kvctl_print_escaped(file, kv_bytes_of_proto(item->name));
+    fputc('\n', file);
+}
+
+/* Returns 1 if the shards differed. Deletes last, so that a root user always remains. */
+static int compare(struct kvctl_shards *shards,
+                   uint32_t from,
+                   uint32_t to,
+                   enum kvctl_common kind,
+                   enum action action)
+{
+    const bool copies = action == COPY;
     struct catalog *wanted = catalog_open(shards, from, kind);
     struct catalog *present = wanted ? catalog_open(shards, to, kind) : NULL;
     int status = present ? 0 : shards->error.status;
@@ -407,12 +430,18 @@ static int compare(
 
         if (!other || !kv_slice_equal(item->request, other->request)) {
             differs = true;
+            if (action == TELL) {
+                tell(present, kind, other ? "change" : "create", item);
+            }
             status = copies ? send_item(shards, to, item) : 0;
         }
     }
     for (size_t i = 0; present && i < present->n && status == 0; i++) {
         if (kinds[kind].remove && !find(wanted, &present->items[i])) {
             differs = true;
+            if (action == TELL) {
+                tell(present, kind, "delete", &present->items[i]);
+            }
             status = copies ? kinds[kind].remove(shards, to, present->items[i].name) : 0;
             status = status == KV_NOT_FOUND ? 0 : status;
         }
@@ -424,7 +453,7 @@ static int compare(
 
 int kvctl_shards_differ(struct kvctl_shards *shards, uint32_t shard, enum kvctl_common kind)
 {
-    return compare(shards, KV_HOME_SHARD, shard, kind, false);
+    return compare(shards, KV_HOME_SHARD, shard, kind, NOTHING);
 }
 
 /* Copies the kinds first to last. Returns 1 if that has changed something. */
@@ -438,12 +467,12 @@ static int copy(struct kvctl_shards *shards,
     int changed = 0;
 
     for (enum kvctl_common kind = first; kind <= last; kind++) {
-        int result = compare(shards, from, to, kind, true);
+        int result = compare(shards, from, to, kind, COPY);
 
         changed |= result > 0;
         /* A copy of history-bytes may have changed short-history. */
         if (result > 0 && kind == KVCTL_COMMON_SETTINGS) {
-            result = compare(shards, from, to, kind, true);
+            result = compare(shards, from, to, kind, COPY);
         }
         if (result < 0) {
             return result;
@@ -470,27 +499,48 @@ int kvctl_shards_copy_access(struct kvctl_shards *shards, uint32_t from, uint32_
     return result < 0 ? result : 0;
 }
 
+static int sync_shard(struct kvctl_shards *shards, uint32_t from, uint32_t to)
+{
+    const bool is_dry = shards->kvctl->args.set[KVCTL_DRY_RUN];
+    int result = kvctl_shards_check(shards, to);
+    bool differs = false;
+    char text[32];
+
+    for (enum kvctl_common kind = 0; kind < KVCTL_N_COMMON && result >= 0; kind++) {
+        result = compare(shards, from, to, kind, TELL);
+        differs |= result > 0;
+    }
+    if (result >= 0 && differs && !is_dry) {
+        result = copy(shards, from, to, KVCTL_COMMON_SETTINGS, KVCTL_COMMON_AUTH);
+    }
+    if (result < 0) {
+        return result;
+    }
+    kv_format(text, sizeof text, "%s shard %u", differs ? "differs from" : "agrees with", from);
+    kvctl_shards_tell(shards, to, differs, differs && !is_dry ? "is updated" : text);
+    return 0;
+}
+
 int kvctl_shard_sync(struct kvctl_shards *shards)
 {
+    const char *named = shards->kvctl->args.strings[KVCTL_FROM_SHARD];
     const uint32_t only = shards->kvctl->login->shard;
-    int status = kvctl_shards_survey(shards);
-    int code = KVCTL_OK;
+    uint32_t from = KV_HOME_SHARD;
+    int status, code = KVCTL_OK;
 
-    status = status ? status : kvctl_shards_check(shards, KV_HOME_SHARD);
-    for (uint32_t n = KV_HOME_SHARD + 1; n <= KV_SHARDS_MAX && status == 0; n++) {
-        int result;
-
-        if (only ? n != only : !shards->listed[n]) {
-            continue;
-        }
-        result = kvctl_shards_check(shards, n);
-        if (result == 0) {
-            result = copy(shards, KV_HOME_SHARD, n, KVCTL_COMMON_SETTINGS, KVCTL_COMMON_AUTH);
-        }
-        if (result < 0) {
+    if (named && !kvctl_shards_number(shards, named, &from)) {
+        return KVCTL_USAGE;
+    }
+    status = kvctl_shards_survey(shards);
+    status = status ? status : kvctl_shards_check(shards, from);
+    /* After an interrupted `shard add` it has no users, and its copy would open all shards. */
+    if (status == 0 && !kvctl_shards_has_slots(shards, from)) {
+        return kvctl_shards_refuse(shards, "shard %u has no slots: copy from one that has", from);
+    }
+    for (uint32_t n = 1; n <= KV_SHARDS_MAX && status == 0; n++) {
+        if (n != from && (only ? n == only : shards->listed[n] != NULL) &&
+            sync_shard(shards, from, n) != 0) {
             code = kvctl_fail(shards->kvctl, &shards->error);
-        } else {
-            kvctl_shards_tell(shards, n, result, result ? "is updated" : "agrees with shard 1");
         }
     }
     return status ? status : code;
