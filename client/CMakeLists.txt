@@ -88,7 +88,7 @@ file(GLOB_RECURSE kvctl_sources CONFIGURE_DEPENDS kvctl/*.c)
 list(FILTER kvctl_sources EXCLUDE REGEX "/main\\.c$")
 if(kvctl_sources)
     add_library(kvkvctl STATIC ${kvctl_sources})
-    target_link_libraries(kvkvctl PUBLIC kv PRIVATE kvbackups kvredis kvtls PkgConfig::YAML PkgConfig::EDIT
+    target_link_libraries(kvkvctl PUBLIC kv PRIVATE kvoffline kvredis kvtls PkgConfig::YAML PkgConfig::EDIT
                                            PkgConfig::UV PkgConfig::XXHASH PkgConfig::NGHTTP2 kvproto_etcd m)
     set_source_files_properties(kvctl/table.c PROPERTIES COMPILE_DEFINITIONS KVCTL_VERSION_TEXT="${PROJECT_VERSION}")
     add_executable(kvctl kvctl/main.c)

@@ -281,7 +281,8 @@ static int resolve_set(const char *path, uint32_t shard, char *ret_path, struct 
     }
     return kv_error_set(ret_error,
                         KV_NOT_FOUND,
-                        "the set %.300s has no shard %u: see `kvctl snapshot list`",
+                        "the set %.300s has no shard %u: if it was added later, start an empty "
+                        "cluster with --sharded, and run `kvctl shard repair --from` with this set",
                         path,
                         shard);
 }
@@ -302,22 +303,23 @@ static bool has_later_backup(const char *path, int64_t time_s)
     return has;
 }
 
-static int
-resolve_folder(const char *path, uint32_t shard, char *ret_path, struct kv_error *ret_error)
+int kv_backup_set_find(const char *path, char ret_path[PATH_MAX], struct kv_error *ret_error)
 {
     struct kv_backup_set_list list;
-    int status = kv_backup_set_list(path, &list, ret_error);
-    char newest[PATH_MAX];
+    struct stat what;
+    int status;
 
+    snprintf(ret_path, PATH_MAX, "%s", path);
+    if (kv_backup_set_is_at(path)) {
+        return 1;
+    }
+    if (stat(path, &what) != 0 || !S_ISDIR(what.st_mode)) {
+        return 0;
+    }
+    status = kv_backup_set_list(path, &list, ret_error);
     if (list.n > 0 && !has_later_backup(path, list.names[list.n - 1].time_s)) {
-        snprintf(newest, sizeof newest, "%s/%s", path, list.names[list.n - 1].text);
-        status = resolve_set(newest, shard, ret_path, ret_error);
-    } else if (status == 0 && shard != 0) {
-        status = kv_error_set(
-            ret_error,
-            KV_NOT_FOUND,
-            "the newest backup in %.300s is no set (shards-TIME): name a set, or leave out --shard",
-            path);
+        snprintf(ret_path, PATH_MAX, "%s/%s", path, list.names[list.n - 1].text);
+        status = 1;
     }
     free(list.names);
     return status;
@@ -345,14 +347,19 @@ int kv_backup_set_resolve(const char *path,
                           char ret_path[PATH_MAX],
                           struct kv_error *ret_error)
 {
-    struct stat what;
+    char set[PATH_MAX];
+    const int found = kv_backup_set_find(path, set, ret_error);
 
     snprintf(ret_path, PATH_MAX, "%s", path);
-    if (kv_backup_set_is_at(path)) {
-        return resolve_set(path, shard, ret_path, ret_error);
+    if (found != 0) {
+        return found < 0 ? found : resolve_set(set, shard, ret_path, ret_error);
     }
-    if (shard != 0 || (stat(path, &what) == 0 && S_ISDIR(what.st_mode))) {
-        return resolve_folder(path, shard, ret_path, ret_error);
+    if (shard != 0) {
+        return kv_error_set(ret_error,
+                            KV_NOT_FOUND,
+                            "%.300s is no set (shards-TIME), and no folder whose newest backup is "
+                            "one: name a set, or leave out --shard",
+                            path);
     }
     return resolve_file(path, ret_path, ret_error);
 }

@@ -53,6 +53,11 @@ int kv_backup_set_list(const char *folder,
                        struct kv_backup_set_list *ret_list,
                        struct kv_error *ret_error) KV_MUST_CHECK;
 
+/* Finds the set that is at `path`, or is the newest backup in that folder. 1: ret_path is that set.
+ * 0: there is none, and ret_path is `path`. Errors of kv_backup_set_list(). */
+int kv_backup_set_find(const char *path,
+                       char ret_path[PATH_MAX],
+                       struct kv_error *ret_error) KV_MUST_CHECK;
 /* Finds what `kvd restore PATH [--shard N]` means; shard 0: none is named. That is the shard's file
  * of a set or of a folder's newest set, or else PATH itself. A set must be whole, also for one of
  * its files. KV_INVALID: a shard must be named; KV_NOT_FOUND; errors of kv_backup_set_read(). */

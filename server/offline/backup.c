@@ -4,6 +4,7 @@
 #include "server/backups/folder.h"
 #include "server/machine/snapshot/shards.h"
 #include "server/machine/snapshot/snapshot.h"
+#include "server/machine/store/shards/table.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -25,7 +26,7 @@ struct kv_backup {
     int64_t next_ms; /* when to show how far it is; 0: never */
     bool is_shown;
     bool is_checked; /* the first block was loaded */
-    uint32_t shard_to_repair;
+    const struct kv_shard_table *table;
 };
 
 static int64_t now_ms(void)
@@ -111,6 +112,7 @@ void kv_backup_close(struct kv_backup *backup)
     hide_progress(backup);
     kv_snapshot_reader_close(backup->reader);
     kv_disk_posix_close(backup->posix);
+    kv_shard_table_release(backup->table);
     free(backup->folder);
     free(backup);
 }
@@ -150,15 +152,15 @@ int kv_backup_next(void *arg, struct kv_buf *raw, struct kv_error *ret_error)
     }
     if (status != 1) {
         hide_progress(backup);
-    } else if (backup->shard_to_repair == 0) {
-        backup->shard_to_repair = kv_shards_item_to_repair(kv_buf_slice(raw));
+    } else if (!backup->table) {
+        backup->table = kv_shards_item_table(kv_buf_slice(raw));
     }
     return status;
 }
 
-uint32_t kv_backup_shard_to_repair(const struct kv_backup *backup)
+const struct kv_shard_table *kv_backup_shard_table(const struct kv_backup *backup)
 {
-    return backup->shard_to_repair;
+    return backup->table;
 }
 
 int kv_backup_load(struct kv_backup *backup,

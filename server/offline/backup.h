@@ -7,6 +7,7 @@
 #include "server/machine/machine.h"
 
 struct kv_backup;
+struct kv_shard_table;
 
 /* Checks the head. KV_NOT_FOUND; KV_CORRUPT; KV_WRONG_NODE: of a newer format; KV_WRONG_TYPE:
  * packed, or of another program; KV_IO. */
@@ -20,8 +21,8 @@ const struct kv_snapshot_meta *kv_backup_meta(const struct kv_backup *backup);
 /* Takes a struct kv_backup; as kv_restore.next. The first block is also loaded: KV_UNSUPPORTED, a
  * newer kvd has made it. What was read before an error is void. */
 int kv_backup_next(void *backup, struct kv_buf *raw, struct kv_error *ret_error) KV_MUST_CHECK;
-/* Returns kv_shard_table_to_repair() of a backup whose blocks were all read. */
-uint32_t kv_backup_shard_to_repair(const struct kv_backup *backup);
+/* Returns kv_shards_item_table() of the blocks that were read. Borrowed from the backup. */
+const struct kv_shard_table *kv_backup_shard_table(const struct kv_backup *backup);
 /* Makes the state of all blocks. The loader compares its totals and its hash with what the file
  * says of them. KV_CORRUPT, KV_UNSUPPORTED, KV_NO_MEMORY. */
 int kv_backup_load(struct kv_backup *backup,

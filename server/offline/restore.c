@@ -225,7 +225,7 @@ static int restore_file(const char *path, const char *directory, struct kv_error
         status = restore_into(directory, &origin, kv_backup_next, backup, ret_error);
     }
     if (status == 0) {
-        kv_restore_tell_repair(kv_backup_shard_to_repair(backup));
+        kv_restore_tell_repair(kv_shard_table_to_repair(kv_backup_shard_table(backup)));
     }
     kv_backup_close(backup);
     return status;

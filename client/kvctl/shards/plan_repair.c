@@ -91,12 +91,13 @@ static int ask_for_gift(const struct kvctl_states *states,
     }
     named = kvctl_slots_text(&slots);
     if (claimants.first == 0) {
-        return kv_error_set(ret_error,
-                            KV_CONDITION_FAILED,
-                            "no shard has the slots %s: restore a backup that has them, or add "
-                            "--give %s=N, and shard N serves them without their keys",
-                            named.text,
-                            named.text);
+        return kv_error_set(
+            ret_error,
+            KV_CONDITION_FAILED,
+            "no shard has the slots %s: add --from with a backup set, which brings their keys. "
+            "With only --give %s=N, shard N serves them without their keys",
+            named.text,
+            named.text);
     }
     return kv_error_set(ret_error,
                         KV_CONDITION_FAILED,

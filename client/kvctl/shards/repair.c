@@ -4,8 +4,10 @@
  * 1. Each live target refuses its open moves, or says that it has taken them (H7).
  * 2. The plan decides each slot's owner. If it cannot, no shard is changed any further.
  * 3. Live shards get their slots, then restored ones. That ends their moves.
- * 4. Lost shards join last, when no mover can find a move to them any more. */
-#include "client/kvctl/shards/shards.h"
+ * 4. Lost shards join last, when no mover can find a move to them any more.
+ * 5. With --from, the slots that no shard claims move in from the backup. */
+#include "client/kvctl/config/config.h"
+#include "client/kvctl/shards/refill.h"
 #include "common/format.h"
 
 #include <stdlib.h>
@@ -13,9 +15,10 @@
 
 struct repair {
     struct kvctl_shards *shards;
-    uint32_t model; /* the first shard with slots: lost ones get its users and settings */
+    uint32_t model; /* lost shards get its users and settings */
     uint8_t gifts[KV_SLOTS];
     uint8_t owners[KV_SLOTS];
+    struct kvctl_refill refill;
     Kv__ShardMap map; /* as it will be */
     Kv__Shard entries[KV_SHARDS_MAX + 1];
     Kv__Shard *list[KV_SHARDS_MAX];
@@ -220,17 +223,32 @@ static bool has_same_homes(const Kv__ShardState *a, const Kv__ShardState *b)
     return is_same;
 }
 
+/* Returns the first shard of the highest rank. A restored one has the users of its backup. */
+static uint32_t choose_model(const struct kvctl_shards *shards)
+{
+    uint32_t model = 0;
+    int best = 0;
+
+    for (uint32_t n = 1; n <= KV_SHARDS_MAX; n++) {
+        const bool is_current = is_live(shards, n) && !(n == KV_HOME_SHARD && is_usurper(shards));
+        const int rank =
+            kvctl_shards_has_slots(shards, n) ? 2 + is_current : shards->states.of[n] != NULL;
+
+        if (rank > best) {
+            best = rank;
+            model = n;
+        }
+    }
+    return model;
+}
+
 static int check_shards(struct repair *repair)
 {
     struct kvctl_shards *shards = repair->shards;
     const Kv__ShardState *model;
     int status;
 
-    for (uint32_t n = KV_SHARDS_MAX; n >= 1; n--) {
-        if (repair->model == 0 ? shards->states.of[n] != NULL : kvctl_shards_has_slots(shards, n)) {
-            repair->model = n;
-        }
-    }
+    repair->model = choose_model(shards);
     model = shards->states.of[repair->model];
     if (!model) {
         return kvctl_shards_refuse(shards,
@@ -258,6 +276,78 @@ static int check_shards(struct repair *repair)
                                          "--give names shard %u, which is not among the endpoints",
                                          repair->gifts[slot]);
         }
+    }
+    return status;
+}
+
+/* ---------------------------------------------------------------- slots that no shard claims */
+
+static int open_backup(struct repair *repair, const char *path)
+{
+    struct kvctl_shards *shards = repair->shards;
+    struct kvctl_refill *refill = &repair->refill;
+
+    if (kv_saved_slots_init(
+            &refill->saved, path, shards->states.of[repair->model], &shards->error) != 0) {
+        return kvctl_local_fault(shards->kvctl, &shards->error);
+    }
+    if (refill->saved.holders[KV_HOME_SLOT] &&
+        !kvctl_claims(&shards->states, KV_HOME_SHARD, KV_HOME_SLOT)) {
+        return kvctl_shards_refuse(
+            shards,
+            "an empty shard 1 cannot take the home keys and leases of the backup: make it with "
+            "`kvd restore --shard 1`, and repair again");
+    }
+    return 0;
+}
+
+/* Returns the shard that the live ones take for the slot's owner. Hints may be stale, so a lost
+ * shard goes before a live one. */
+static uint8_t last_owner(const struct kvctl_shards *shards, unsigned slot)
+{
+    uint8_t live = 0, lost = 0;
+
+    for (uint8_t n = KV_SHARDS_MAX; n >= 1; n--) {
+        const Kv__ShardMap *map = is_live(shards, n) ? shards->states.of[n]->map : NULL;
+        const uint8_t hint = map && map->owners.len == KV_SLOTS ? map->owners.data[slot] : 0;
+
+        lost = given(shards, n) && !map ? n : lost;
+        if (hint == 0 || hint > KV_SHARDS_MAX || !given(shards, hint)) {
+            continue;
+        }
+        if (!is_live(shards, hint)) {
+            return hint;
+        }
+        live = hint;
+    }
+    return live ? live : lost ? lost : KV_HOME_SHARD;
+}
+
+/* Decides the owners, and warns of the keys that this gives up. */
+static int plan(struct repair *repair)
+{
+    struct kvctl_shards *shards = repair->shards;
+    struct kv_slot_set unclaimed, shared, emptied = {{0}};
+    int status;
+
+    (void)kvctl_shards_find_odd(shards, &unclaimed, &shared);
+    for (unsigned slot = 0; slot < KV_SLOTS; slot++) {
+        if (kv_slot_set_has(&unclaimed, slot) && repair->refill.saved.holders[slot]) {
+            repair->gifts[slot] =
+                repair->gifts[slot] ? repair->gifts[slot] : last_owner(shards, slot);
+            repair->refill.targets[slot] = repair->gifts[slot];
+        } else if (kv_slot_set_has(&unclaimed, slot)) {
+            kv_slot_set_add(&emptied, slot);
+        }
+    }
+    status = kvctl_plan_repair(&shards->states, repair->gifts, repair->owners, &shards->error);
+    if (status == 0 && kv_slot_set_count(&emptied) > 0) {
+        kvctl_shards_note(shards,
+                          "warning: the slots %s begin without their keys",
+                          kvctl_slots_text(&emptied).text);
+    }
+    if (status == 0 && !kvctl_claims(&shards->states, KV_HOME_SHARD, KV_HOME_SLOT)) {
+        kvctl_shards_note(shards, "warning: shard 1 begins without its home keys and leases");
     }
     return status;
 }
@@ -371,11 +461,42 @@ static struct kv_slot_set planned_slots(const struct repair *repair, uint32_t sh
     struct kv_slot_set slots = {{0}};
 
     for (unsigned slot = 0; slot < KV_SLOTS; slot++) {
-        if (repair->owners[slot] == shard) {
+        if (repair->owners[slot] == shard && !repair->refill.targets[slot]) {
             kv_slot_set_add(&slots, slot);
         }
     }
     return slots;
+}
+
+/* A shard ignores a hint to itself. For a slot that it awaits from the backup, its old hint would
+ * send clients in a circle, and mislead the next repair. */
+static int write_hints(const struct repair *repair, uint32_t shard)
+{
+    const uint8_t backup = (uint8_t)kvctl_refill_source(repair->shards, shard);
+    Kv__ShardMap map = repair->map;
+    uint8_t owners[KV_SLOTS];
+
+    for (unsigned slot = 0; slot < KV_SLOTS; slot++) {
+        owners[slot] = repair->refill.targets[slot] == shard ? backup : repair->owners[slot];
+    }
+    map.owners.data = owners;
+    return kvctl_shards_set(repair->shards, shard, KVCTL_CHANGE(HINTS, hints, &map));
+}
+
+static void warn_of_old_setup(const struct repair *repair, uint32_t restored)
+{
+    const uint32_t other = restored == KV_HOME_SHARD ? repair->model : restored;
+
+    for (enum kvctl_common kind = 0; kind < KVCTL_N_COMMON; kind++) {
+        if (kvctl_shards_differ(repair->shards, other, kind) > 0) {
+            kvctl_shards_note(repair->shards,
+                              "warning: shard %u has the %s of its backup: `kvctl shard sync "
+                              "--from %u` brings it up to date",
+                              restored,
+                              kvctl_common_name(kind),
+                              repair->model);
+        }
+    }
 }
 
 static int repair_shard(struct repair *repair, uint32_t shard)
@@ -389,6 +510,7 @@ static int repair_shard(struct repair *repair, uint32_t shard)
     int status = 0;
 
     changes = !state || state->needs_repair || state->move ||
+              memchr(repair->refill.targets, (int)shard, KV_SLOTS) ||
               memcmp(&slots, &claimed, sizeof slots) != 0 ||
               (shard == KV_HOME_SHARD && !kvctl_claims(&shards->states, shard, KV_HOME_SLOT));
     if (!state) {
@@ -398,8 +520,7 @@ static int repair_shard(struct repair *repair, uint32_t shard)
     }
     /* The list comes before the slots: the next run trusts the lists of live shards. */
     status = status || shard != KV_HOME_SHARD ? status : write_list(repair);
-    status =
-        status ? status : kvctl_shards_set(shards, shard, KVCTL_CHANGE(HINTS, hints, &repair->map));
+    status = status ? status : write_hints(repair, shard);
     if (status == 0 && changes) {
         status = give(shards, shard, &slots);
     }
@@ -411,6 +532,9 @@ static int repair_shard(struct repair *repair, uint32_t shard)
                   kv_slot_set_count(&slots),
                   kv_slot_set_count(&slots) > 0 ? kvctl_slots_text(&slots).text : "none");
         kvctl_shards_tell(shards, shard, changes, text);
+    }
+    if (status == 0 && state && state->needs_repair && is_live(shards, repair->model)) {
+        warn_of_old_setup(repair, shard);
     }
     return status;
 }
@@ -459,15 +583,17 @@ int kvctl_shard_repair(struct kvctl_shards *shards)
         status = meet(shards, args->arguments[i % args->n_arguments], i >= args->n_arguments);
     }
     status = status ? status : check_shards(&repair);
+    if (status == 0 && args->set[KVCTL_FROM_BACKUP]) {
+        status = open_backup(&repair, args->strings[KVCTL_FROM_BACKUP]);
+    }
     if (status == 0 && is_live(shards, KV_HOME_SHARD) &&
         kvctl_shards_has_slots(shards, KV_HOME_SHARD)) {
         kvctl_shards_lock(shards);
     }
     status = status ? status : settle_moves(shards);
-    status = status
-                 ? status
-                 : kvctl_plan_repair(&shards->states, repair.gifts, repair.owners, &shards->error);
+    status = status ? status : plan(&repair);
     status = status ? status : repair_all(&repair);
+    status = status ? status : kvctl_refill_run(shards, &repair.refill);
     if (status == 0) {
         kvctl_shards_spread_hints(shards);
     }

@@ -1,7 +1,6 @@
 """Backup sets, `kvd restore --shard` and `kvctl shard repair`."""
 
 import os
-import pathlib
 import re
 import shutil
 import subprocess
@@ -10,7 +9,8 @@ import pytest
 from kvcluster import KVCTL, KVD, ROOT, kv, wait_until
 from kvctl_process import Staying
 from resp import say
-from shards import Shard, Shards, slot_of
+from shard_backups import kvd, options_after, repair, replace, save
+from shards import Shards, slot_of
 from shards_kvctl import KEYS, column, content, fails, fill, objects, ok, turn_users_on
 
 
@@ -25,40 +25,6 @@ def shards(tmp_path):
 def folder(tmp_path):
     (tmp_path / "backups").mkdir()
     return tmp_path / "backups"
-
-
-def kvd(*words):
-    return subprocess.run([KVD, *map(str, words)], capture_output=True, text=True)
-
-
-def save(shards, folder, *options):
-    return pathlib.Path(objects(shards, "snapshot", "save", folder, *options)[0]["set"])
-
-
-def options_after(restore):
-    return [*re.search(r"--node-id \d+", restore.stdout)[0].split(), "--members="]
-
-
-def replace(shards, number, *backup, elsewhere=False):
-    """Starts the shard again of a backup, or empty. Elsewhere, the former one goes on running."""
-    if elsewhere:
-        shards[number] = shards.stack.push(Shard(shards[number].directory / "elsewhere", 1))
-        shards[number].directory.mkdir()
-    else:
-        shards[number].nodes[1].kill()
-        shutil.rmtree(shards[number].nodes[1].directory)
-    shard = shards[number]
-    shard.options = ["--sharded"]
-    if backup:
-        result = kvd("restore", *backup, "--data-dir", shard.nodes[1].directory)
-        assert result.returncode == 0, result.stderr
-        shard.options = options_after(result)
-    shard.heal()
-    assert not backup or ("shard repair" in result.stdout) == shard.state().needs_repair
-
-
-def repair(shards):
-    return ["shard", "repair", *(shard.endpoints() for shard in shards.values())]
 
 
 def keys_of(first, end):
@@ -234,7 +200,8 @@ def test_shard_2_comes_back_empty(shards):
     assert "shard repair" in fails(2, shards, "shard", "add", shards[2].endpoints())
     assert "shard repair" in fails(2, shards, "shard", "remove", 2)
     assert "--give 8192-16383=N" in fails(2, shards, *repair(shards))
-    ok(shards, *repair(shards), "--give=8192-16383=2")
+    warning = fails(0, shards, *repair(shards), "--give=8192-16383=2")
+    assert "8192-16383 begin without their keys" in warning
     assert content(shards) == keys_of(0, 8192)
 
 
