@@ -451,7 +451,7 @@ static void needs_shard_get(struct walk *walk, const Kv__Request *request)
 #define RULE_LOGIN(name) need_kind(walk, KV_NEED_LOGIN)
 #define RULE_OPERATE(name) need_kind(walk, KV_NEED_OPERATE)
 #define RULE_ROOT(name) need_kind(walk, KV_NEED_ROOT)
-#define RULE_LINK(name) need_kind(walk, KV_NEED_ROOT)
+#define RULE_LINK(name) need_kind(walk, KV_NEED_LOGIN) /* and kv_command_needs_link() */
 #define RULE_NOTHING(name) (void)0
 
 static void walk_request(struct walk *walk, const Kv__Request *request)
@@ -478,25 +478,36 @@ int kv_command_needs(const Kv__Request *request, kv_need_fn fn, void *arg)
     return walk.status;
 }
 
-bool kv_command_needs_login(const Kv__Request *request)
+enum rule {
+    IS_ROOT,
+    IS_NOTHING,
+    IS_READS,
+    IS_WRITES,
+    IS_BOTH,
+    IS_OWN,
+    IS_LOGIN,
+    IS_OPERATE,
+    IS_LINK
+};
+
+static enum rule rule_of(const Kv__Request *request)
 {
-    enum {
-        IS_NOTHING,
-        IS_READS,
-        IS_WRITES,
-        IS_BOTH,
-        IS_OWN,
-        IS_LOGIN,
-        IS_OPERATE,
-        IS_ROOT,
-        IS_LINK
-    };
-    static const bool needs_nothing[] = {
-#define ROW(name, tag, effect, flags, rule) [KV__REQUEST__COMMAND_##tag] = IS_##rule == IS_NOTHING,
+    static const uint8_t rules[] = {
+#define ROW(name, tag, effect, flags, rule) [KV__REQUEST__COMMAND_##tag] = IS_##rule,
         KV_COMMAND_MAP(ROW)
 #undef ROW
     };
     const size_t tag = (size_t)request->command_case;
 
-    return tag >= sizeof needs_nothing / sizeof needs_nothing[0] || !needs_nothing[tag];
+    return tag < sizeof rules ? (enum rule)rules[tag] : IS_ROOT;
+}
+
+bool kv_command_needs_login(const Kv__Request *request)
+{
+    return rule_of(request) != IS_NOTHING;
+}
+
+bool kv_command_needs_link(const Kv__Request *request)
+{
+    return rule_of(request) == IS_LINK;
 }

@@ -1,6 +1,7 @@
 /* The state of a shard as an item of a snapshot, and back. Nothing that is read is trusted. */
 #include "server/machine/snapshot/shards.h"
 
+#include "proto/bytes.h"
 #include "server/machine/snapshot/load_internal.h"
 #include "server/machine/store/memory.h"
 #include "server/machine/store/shards/moves.h"
@@ -24,6 +25,7 @@ int kv_shards_item(const struct kv_machine *machine, struct kv_buf *items)
     }
     kv_shards_describe(shards, &message);
     message.state.controller_ago_ms = (uint64_t)(machine->cluster_time_ms - shards->controller_ms);
+    message.state.link_secrets = kv_proto_of_slice(kv_link_state_bytes(&shards->table->links));
     packed = malloc(kv__shard_state__get_packed_size(&message.state));
     if (!packed) {
         return KV_NO_MEMORY;
@@ -53,10 +55,12 @@ static struct kv_shard_table *table_of(const Kv__ShardState *state)
     table->sharded_id = state->sharded_id;
     table->number = state->self->number;
     table->needs_repair = state->needs_repair;
+    table->is_linked = state->is_linked;
     memcpy(table->states, state->states.data, KV_ALL_SLOTS);
     memcpy(table->owners, state->map->owners.data, KV_SLOTS);
     kv_shard_table_set_list(table, state->map->shards, state->map->n_shards);
     if (kv_homes_of(state->home_prefixes, state->n_home_prefixes, &table->homes, &unused) != 0 ||
+        !kv_link_state_of(kv_slice_of_proto(state->link_secrets), &table->links) ||
         !kv_shard_table_is_sound(table)) {
         kv_shard_table_release(table);
         return NULL;
@@ -110,6 +114,7 @@ static bool load(struct kv_machine *machine, const Kv__ShardState *state, struct
     struct kv_shards *shards;
 
     if (machine->store.shards || kv_machine_version(machine) < KV_SHARDS_VERSION ||
+        (state->link_secrets.len > 0 && kv_machine_version(machine) < KV_LINKS_VERSION) ||
         cursor.size > (state->counting ? KV_LONG_KEY_BYTES_MAX : 0) ||
         state->controller_ago_ms > (uint64_t)machine->cluster_time_ms) {
         return false;

@@ -313,9 +313,16 @@ static bool is_free(const struct kv_caller *caller)
 
 static int check_request(struct check *check, const Kv__Request *request)
 {
+    const bool is_link = check->caller->identity == KV_IDENTITY_LINK;
     int status;
 
-    if (is_free(check->caller)) {
+    if (is_link != kv_command_needs_link(request)) {
+        return kv_error_set(check->ret_error,
+                            KV_PERMISSION,
+                            is_link ? "a link may send only the commands of links"
+                                    : "this command is for the links between shards alone");
+    }
+    if (is_link || is_free(check->caller)) {
         return 0;
     }
     /* A transaction without compares and operations has no needs. */

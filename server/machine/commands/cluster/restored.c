@@ -67,6 +67,8 @@ static void doubt_slots(struct kv_shards *shards)
         kv_shard_table_set_list(table, NULL, 0);
     }
     table->needs_repair = kv_shard_table_to_repair(table) != 0;
+    /* It may be a copy, which must not reach the original's shards. */
+    kv_shard_table_unlink(table);
     kv_shards_commit(shards, table);
 }
 

@@ -129,6 +129,17 @@ int kv_validate_shard_set(const Kv__Request *request,
                        ret_error);
     case KV__SHARD_SET__CHANGE_AT_BOOTSTRAP:
         return require(set->at_bootstrap, "at_bootstrap must be true", ret_error);
+    case KV__SHARD_SET__CHANGE_LINK_OFFER:
+    case KV__SHARD_SET__CHANGE_LINK_KEEP:
+    case KV__SHARD_SET__CHANGE_LINK_FENCE:
+        /* The changes of one type are at the same place. */
+        return require(set->link_offer.len == KV_LINK_SECRET_BYTES,
+                       "a secret of links has 32 bytes",
+                       ret_error);
+    case KV__SHARD_SET__CHANGE_LINK_ON:
+        return require(set->link_on, "link_on must be true", ret_error);
+    case KV__SHARD_SET__CHANGE_LINK_REPLACED:
+        return require(set->link_replaced != 0, "link_replaced needs a cluster id", ret_error);
     default:
         return kv_error_set(ret_error, KV_INVALID, "the command names no change");
     }
@@ -284,6 +295,7 @@ static int set_mode(struct kv_machine *machine, Kv__ShardMode mode, struct kv_er
     }
     table = kv_shard_table_copy(shards->table);
     table->mode = mode;
+    kv_shard_table_unlink(table);
     kv_shards_commit(shards, table);
     return 0;
 }
@@ -459,6 +471,7 @@ static int leave(struct kv_shards *shards, struct kv_error *ret_error)
     kv_shard_table_set_list(
         table, list, kv_shard_table_list_with(table, table->number, NULL, list));
     table->number = 0;
+    kv_shard_table_unlink(table);
     table->needs_repair = false;
     kv_shards_commit(shards, table);
     return 0;
@@ -523,6 +536,75 @@ static int repair(struct kv_machine *machine, ProtobufCBinaryData slots, struct 
     return 0;
 }
 
+/* ---------------------------------------------------------------- links */
+
+static const struct kv_link_secret *secret_of(ProtobufCBinaryData field)
+{
+    return (const struct kv_link_secret *)field.data;
+}
+
+/* False: the shard lacks the secret for the change. */
+static bool change_links(struct kv_shard_table *table, const Kv__ShardSet *set)
+{
+    struct kv_link_secrets *secrets = &table->links.secrets;
+
+    switch (set->change_case) {
+    case KV__SHARD_SET__CHANGE_LINK_OFFER:
+        kv_link_add_secret(secrets, secret_of(set->link_offer));
+        return true;
+    case KV__SHARD_SET__CHANGE_LINK_KEEP:
+        if (!kv_link_has_secret(secrets, secret_of(set->link_keep))) {
+            return false;
+        }
+        *secrets = (struct kv_link_secrets){1, {*secret_of(set->link_keep)}};
+        return true;
+    case KV__SHARD_SET__CHANGE_LINK_ON:
+        table->is_linked = true;
+        return secrets->n > 0;
+    default:
+        kv_link_add_replaced(&table->links, set->link_replaced);
+        return true;
+    }
+}
+
+static int set_links(struct kv_shards *shards, const Kv__ShardSet *set, struct kv_error *ret_error)
+{
+    struct kv_shard_table *table;
+
+    if (!kv_shard_table_is_on(shards->table) || shards->table->needs_repair) {
+        return kv_error_set(ret_error,
+                            KV_CONDITION_FAILED,
+                            "shard %u cannot have links yet: run kvctl shard %s first",
+                            set->shard,
+                            shards->table->needs_repair ? "repair" : "on");
+    }
+    table = kv_shard_table_copy(shards->table);
+    if (!change_links(table, set)) {
+        kv_shard_table_release(table);
+        return kv_error_set(ret_error,
+                            KV_CONDITION_FAILED,
+                            "shard %u lacks this secret of links: run kvctl shard link again",
+                            set->shard);
+    }
+    kv_shards_commit(shards, table);
+    return 0;
+}
+
+/* A repair gives other secrets, so a late request cannot stop a shard that was taken back. */
+static void fence(struct kv_machine *machine, const struct kv_link_secret *secret)
+{
+    struct kv_shards *shards = machine->store.shards;
+
+    if (kv_link_has_secret(&shards->table->links.secrets, secret)) {
+        struct kv_shard_table *table = kv_shard_table_copy(shards->table);
+
+        table->needs_repair = true;
+        kv_shard_table_unlink(table);
+        kv_shards_commit(shards, table);
+        kv_wait_end_moved(machine);
+    }
+}
+
 /* ---------------------------------------------------------------- ShardSet */
 
 /* Tells whether the change is done, and has taken the name from the shard. */
@@ -582,6 +664,14 @@ int kv_run_shard_set(struct kv_machine *machine,
                 table->number);
         }
         return repair(machine, set->repair, error);
+    case KV__SHARD_SET__CHANGE_LINK_OFFER:
+    case KV__SHARD_SET__CHANGE_LINK_KEEP:
+    case KV__SHARD_SET__CHANGE_LINK_ON:
+    case KV__SHARD_SET__CHANGE_LINK_REPLACED:
+        return set_links(machine->store.shards, set, error);
+    case KV__SHARD_SET__CHANGE_LINK_FENCE:
+        fence(machine, secret_of(set->link_fence));
+        return 0;
     default:
         return change_list(machine->store.shards, set, error);
     }

@@ -5,6 +5,7 @@
 #include "server/machine/store/memory.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <xxhash.h>
 
 const struct kv_shard_table *kv_shard_table_hold(const struct kv_shard_table *table)
@@ -66,11 +67,21 @@ void kv_shard_table_set_list(struct kv_shard_table *table, Kv__Shard **shards, s
     table->n_shards = n;
 }
 
+void kv_shard_table_unlink(struct kv_shard_table *table)
+{
+    table->is_linked = false;
+    memset(&table->links, 0, sizeof table->links);
+}
+
 static uint64_t hash_of(const struct kv_shard_table *table)
 {
     const uint8_t identity[] = {(uint8_t)table->mode, (uint8_t)table->number, table->needs_repair};
+    const struct kv_slice links = kv_link_state_bytes(&table->links);
     uint64_t hash = XXH3_64bits_withSeed(identity, sizeof identity, table->sharded_id);
 
+    if (links.size > 0) {
+        hash = XXH3_64bits_withSeed(links.data, links.size, hash + table->is_linked);
+    }
     for (size_t i = 0; i < table->homes.n; i++) {
         hash = XXH3_64bits_withSeed(table->homes.prefixes[i], table->homes.sizes[i], hash);
     }
@@ -198,6 +209,11 @@ bool kv_shard_table_is_sound(const struct kv_shard_table *table)
             (table->number != 0 ? KV__SLOT_STATE__SLOT_INCOMING : KV__SLOT_STATE__SLOT_AWAY)) {
             return false;
         }
+    }
+    if (kv_shard_table_has_secret(table)
+            ? !kv_shard_table_is_on(table) || table->number == 0 || table->needs_repair
+            : table->is_linked) {
+        return false;
     }
     return table->number <= (table->sharded_id != 0 ? KV_SHARDS_MAX : 0) &&
            (home == KV__SLOT_STATE__SLOT_AWAY ||

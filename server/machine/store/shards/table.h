@@ -4,6 +4,7 @@
 #define KV_MACHINE_SHARD_TABLE_H
 
 #include "proto/shards/route.h"
+#include "server/machine/store/shards/secrets.h"
 
 #include <stdatomic.h>
 
@@ -15,6 +16,7 @@ struct kv_shard_table {
     bool is_linked; /* its nodes exchange plain messages with the other shards */
     struct kv_homes homes;
     uint8_t states[KV_ALL_SLOTS]; /* Kv__SlotState */
+    struct kv_link_state links;
     /* Hints. */
     uint8_t owners[KV_SLOTS]; /* `number` for the owned and leaving slots, and for no others */
     Kv__Shard **shards;       /* by number; the entry of this shard may be old or absent */
@@ -38,6 +40,8 @@ void kv_shard_table_release(const struct kv_shard_table *table);
 struct kv_shard_table *kv_shard_table_copy(const struct kv_shard_table *table);
 /* Gives such a table a copy of the list, which may borrow from its former one. */
 void kv_shard_table_set_list(struct kv_shard_table *table, Kv__Shard **shards, size_t n);
+/* Takes the links and their secrets from such a table. */
+void kv_shard_table_unlink(struct kv_shard_table *table);
 /* Corrects the hints by the states, and computes what is not of the state. */
 void kv_shard_table_seal(struct kv_shard_table *table);
 
@@ -50,6 +54,12 @@ static inline bool kv_shard_table_serves(const struct kv_shard_table *table, uns
 static inline bool kv_shard_table_is_on(const struct kv_shard_table *table)
 {
     return table && table->mode == KV__SHARD_MODE__SHARDS_ON;
+}
+
+/* Tells whether the shard has a secret for links. Takes NULL. */
+static inline bool kv_shard_table_has_secret(const struct kv_shard_table *table)
+{
+    return table && table->links.secrets.n > 0;
 }
 
 /* Returns the shard's number if a restore of it needs a repair, or else 0. Takes NULL. */
