@@ -1,4 +1,4 @@
-foreach(folder backups config machine node offline net api)
+foreach(folder backups config machine node offline net api link)
     file(GLOB_RECURSE ${folder}_sources CONFIGURE_DEPENDS ${folder}/*.c)
 endforeach()
 # The pure parts of APIs are libraries of their own: tests/layers checks their symbols.
@@ -8,7 +8,7 @@ file(GLOB memcached_sources CONFIGURE_DEPENDS api/memcached/commands/*.c)
 file(GLOB dynamodb_sources CONFIGURE_DEPENDS api/dynamodb/documents/*.c api/dynamodb/operations/*.c)
 list(APPEND net_sources ${api_sources} apis.c)
 list(REMOVE_ITEM net_sources ${call_sources} ${etcd_sources} ${memcached_sources} ${dynamodb_sources})
-foreach(name backups config machine node offline net call etcd memcached dynamodb)
+foreach(name backups config machine node offline net link call etcd memcached dynamodb)
     add_library(kv${name} STATIC ${${name}_sources})
 endforeach()
 # The console's page is part of the program.
@@ -43,6 +43,7 @@ target_link_libraries(kvconfig PUBLIC kvraft PRIVATE PkgConfig::YAML)
 target_link_libraries(kvnode PUBLIC kvraft kvmachine PRIVATE PkgConfig::XXHASH)
 target_link_libraries(kvoffline PUBLIC kvnode kvbackups kvconfig PRIVATE PkgConfig::XXHASH)
 target_link_libraries(kvnet PUBLIC kvnode kvconfig kvredis kvetcd kvmemcached kvdynamodb PRIVATE PkgConfig::ARGON2 PkgConfig::ISAL PkgConfig::NGHTTP2 PkgConfig::UV Threads::Threads)
+target_link_libraries(kvlink PUBLIC kvnet PRIVATE kv PkgConfig::UV Threads::Threads)
 
 # Defaults of --data-dir and of the host in --client-listen, --peer-listen and --http-listen, where others fit better.
 set(KV_DATA_DIR_DEFAULT "" CACHE STRING "Data directory when none is given")
@@ -55,7 +56,7 @@ endforeach()
 
 add_executable(kvd main.c addresses.c member.c memory.c notify.c ports.c process.c security.c shard_file.c turn_cpu.c users.c warnings.c)
 target_compile_definitions(kvd PRIVATE KVD_VERSION="${PROJECT_VERSION}")
-target_link_libraries(kvd PRIVATE kvnet kvoffline PkgConfig::UV PkgConfig::SYSTEMD PkgConfig::XXHASH Threads::Threads)
+target_link_libraries(kvd PRIVATE kvlink kvnet kvoffline PkgConfig::UV PkgConfig::SYSTEMD PkgConfig::XXHASH Threads::Threads)
 if(TARGET kv_profile_exit)
     target_link_libraries(kvd PRIVATE kv_profile_exit -Wl,--wrap=_exit)
 endif()

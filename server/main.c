@@ -10,6 +10,7 @@
 #include "server/api/admin/http.h"
 #include "server/api/admin/vitals.h"
 #include "server/config/config.h"
+#include "server/link/links.h"
 #include "server/member.h"
 #include "server/memory.h"
 #include "server/net/server.h"
@@ -72,6 +73,7 @@ struct app {
     struct kv_server *server;
     struct kv_http *http;
     struct kv_node *node;
+    struct kv_links links;
     uv_timer_t timer;
     uv_check_t check;
     uv_idle_t turn_due; /* active: a turn is due, so the loop must not wait */
@@ -192,22 +194,6 @@ static enum kv_reply_room reply_room(void *arg, struct kv_op *op)
     return kv_server_reply_room(((struct app *)arg)->server, op);
 }
 
-/* For who reads that storage failed at the start: what a start wants of it. */
-static void explain_data_dir(const struct app *app)
-{
-    struct kv_disk disk = kv_disk_posix_disk(app->disk);
-    int64_t free_bytes = disk.ops->free_bytes(disk.disk);
-
-    fprintf(stderr,
-            "kvd: user %ld must be able to read and write %s and all files in it. A first start "
-            "needs %" PRIu64 " MiB there (--wal-segment-size), and %" PRId64
-            " MiB are free. Correct this, or choose another --data-dir\n",
-            (long)getuid(),
-            disk.name,
-            (uint64_t)(app->config.wal_segment_bytes / KV_MIB),
-            free_bytes < 0 ? 0 : free_bytes / (int64_t)KV_MIB);
-}
-
 static void on_left(uv_timer_t *timer)
 {
     (void)timer;
@@ -235,7 +221,7 @@ static void on_fatal(void *arg, int exit_code, const struct kv_error *error)
     if (!app->has_started && exit_code == EXIT_FAULT) {
         fprintf(stderr, "kvd: %s\n", error->message);
         if (error->status == KV_IO) {
-            explain_data_dir(app);
+            kv_process_explain_data_dir(&app->config, kv_disk_posix_disk(app->disk));
         }
         _exit(EXIT_CANNOT_START);
     }
@@ -346,6 +332,11 @@ static int on_question(void *arg, struct kv_slice question, struct kv_buf *answe
     return kv_server_on_question(((struct app *)arg)->server, question, answer);
 }
 
+static int on_link_call(void *arg, struct kv_link_call *call)
+{
+    return kv_links_call(&((struct app *)arg)->links, call);
+}
+
 static const struct kv_node_ops node_ops = {
     .reply = on_reply,
     .reply_packed = on_reply_packed,
@@ -362,6 +353,7 @@ static const struct kv_node_ops node_ops = {
     .usage = on_usage,
     .vitals = on_vitals,
     .question = on_question,
+    .link_call = on_link_call,
 };
 
 /* ---------------------------------------------------------------- the loop */
@@ -643,6 +635,8 @@ static int start(struct app *app, struct kv_error *ret_error)
         app->storage_failed = status == KV_IO;
         return exit_code_of(status);
     }
+    app->links =
+        (struct kv_links){&app->loop, &app->config, app->addresses.client, app->node, NULL};
     kv_deaths_watch(app->config.data_dir, app->node);
     publish(app);
     kv_users_host_start(&app->users,
@@ -688,6 +682,7 @@ static void stop(struct app *app)
     kv_worker_stop(app->file_worker);
     kv_worker_stop(app->snapshot_worker);
     kv_worker_stop(app->read_worker);
+    kv_links_close(&app->links);
     kv_node_close(app->node);
     app->node = NULL;
     uv_walk(&app->loop, close_handle, NULL);
@@ -784,7 +779,7 @@ int main(int argc, char **argv)
     if (code != EXIT_STOPPED) {
         fprintf(stderr, "kvd: %s\n", error.message);
         if (app.storage_failed) {
-            explain_data_dir(&app);
+            kv_process_explain_data_dir(&app.config, kv_disk_posix_disk(app.disk));
         }
         /* Threads may be running; there is nothing to save. */
         fflush(NULL);

@@ -13,6 +13,7 @@
 #include <inttypes.h>
 #include <pthread.h>
 #include <signal.h>
+#include <stdio.h>
 #include <sys/resource.h>
 #include <systemd/sd-daemon.h>
 #include <time.h>
@@ -180,6 +181,20 @@ void kv_process_started(void)
     (void)pthread_join(watcher, NULL);
     fill(&set);
     (void)pthread_sigmask(SIG_UNBLOCK, &set, NULL);
+}
+
+void kv_process_explain_data_dir(const struct kv_config *config, struct kv_disk disk)
+{
+    int64_t free_bytes = disk.ops->free_bytes(disk.disk);
+
+    fprintf(stderr,
+            "kvd: user %ld must be able to read and write %s and all files in it. A first start "
+            "needs %" PRIu64 " MiB there (--wal-segment-size), and %" PRId64
+            " MiB are free. Correct this, or choose another --data-dir\n",
+            (long)getuid(),
+            disk.name,
+            (uint64_t)(config->wal_segment_bytes / KV_MIB),
+            free_bytes < 0 ? 0 : free_bytes / (int64_t)KV_MIB);
 }
 
 uint64_t kv_process_boot_ns(void *arg)

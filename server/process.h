@@ -2,6 +2,7 @@
 #ifndef KV_PROCESS_H
 #define KV_PROCESS_H
 
+#include "raft/io/env.h"
 #include "server/config/config.h"
 
 /* The most connections that are open at once, beside max-connections. 0: the usual limit. */
@@ -35,6 +36,9 @@ uint64_t kv_process_data_limit(const struct kv_config *config);
 int kv_process_starts(void) KV_MUST_CHECK;
 /* From here on the loop's own handlers see these signals, one that came just now too. */
 void kv_process_started(void);
+
+/* Prints what a start needs of the data directory, after its storage has failed. */
+void kv_process_explain_data_dir(const struct kv_config *config, struct kv_disk disk);
 
 /* For kv_clock_ops and kv_node_ops, whose argument they ignore. */
 uint64_t kv_process_boot_ns(void *arg);

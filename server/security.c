@@ -40,6 +40,14 @@ check_files(const char *option, struct kv_tls_context_options files, struct kv_e
     return blame(option, status, ret_error);
 }
 
+/* The links read their files later, and again when these have changed. */
+static int check_link_files(const struct kv_config *config, struct kv_error *ret_error)
+{
+    return config->tls != KV_TLS_OFF && config->link_tls_ca[0]
+               ? check_files("link-tls-ca", kv_config_link_tls(config), ret_error)
+               : 0;
+}
+
 int kv_security_check(const struct kv_config *config, struct kv_error *ret_error)
 {
     int status = 0;
@@ -50,7 +58,7 @@ int kv_security_check(const struct kv_config *config, struct kv_error *ret_error
     if (status == 0 && config->peer_tls != KV_TLS_OFF) {
         status = check_files("peer-tls", kv_config_peer_tls(config), ret_error);
     }
-    return status;
+    return status ? status : check_link_files(config, ret_error);
 }
 
 static unsigned count_threads(void)
@@ -97,7 +105,7 @@ int kv_security_open(struct kv_security *security,
         status = blame(
             "peer-tls", kv_tls_keeper_open(&options, &net->peer_keeper, ret_error), ret_error);
     }
-    return status;
+    return status ? status : check_link_files(config, ret_error);
 }
 
 void kv_security_choose_open_to(struct kv_security *security,

@@ -80,6 +80,7 @@ struct kv_config {
     char tls_min_version[KV_CONFIG_WORD_BYTES];
     char peer_tls_text[KV_CONFIG_WORD_BYTES];
     struct kv_config_tls_files peer_tls_files;
+    char link_tls_ca[KV_CONFIG_TEXT_BYTES];
     char open_to_text[KV_CONFIG_WORD_BYTES];
     char audit_log[KV_CONFIG_TEXT_BYTES];
     char root_password_file[KV_CONFIG_TEXT_BYTES];
@@ -126,9 +127,10 @@ void kv_config_warn(const struct kv_config *config,
 void kv_config_warn_security(const struct kv_config *config,
                              void (*fn)(void *arg, const char *warning),
                              void *arg);
-/* Returns the files and rules of TLS for clients, or for peers. The texts are the config's. */
+/* Returns the files and rules of TLS for clients, peers or links. The texts are the config's. */
 struct kv_tls_context_options kv_config_client_tls(const struct kv_config *config);
 struct kv_tls_context_options kv_config_peer_tls(const struct kv_config *config);
+struct kv_tls_context_options kv_config_link_tls(const struct kv_config *config);
 /* Tells whether another machine may reach the client, Redis or HTTP port. */
 bool kv_config_listens_beyond_loopback(const struct kv_config *config);
 /* Calls fn for each option that lets a stranger pass the users of a cluster that has them on. */

@@ -93,6 +93,18 @@ struct kv_tls_context_options kv_config_peer_tls(const struct kv_config *config)
     };
 }
 
+struct kv_tls_context_options kv_config_link_tls(const struct kv_config *config)
+{
+    const bool has_own_ca = config->link_tls_ca[0] != '\0';
+
+    return (struct kv_tls_context_options){
+        .cert_file = config->tls_files.cert,
+        .key_file = config->tls_files.key,
+        .ca_file = has_own_ca ? config->link_tls_ca : config->tls_files.ca,
+        .crl_file = has_own_ca ? "" : config->tls_files.crl,
+    };
+}
+
 static int check_needs(const struct kv_config *config, struct kv_error *ret_error)
 {
     const struct kv_tls_context_options clients = kv_config_client_tls(config);
@@ -114,6 +126,9 @@ static int check_needs(const struct kv_config *config, struct kv_error *ret_erro
         {clients.require_client_cert,
          config->tls == KV_TLS_OFF ? "" : config->tls_text,
          "tls-client-cert require needs tls: set it to require"},
+        {config->link_tls_ca[0],
+         clients.cert_file,
+         "link-tls-ca needs tls-cert: links use TLS if the client port does"},
         {has_peer_tls,
          peers.cert_file,
          "peer-tls needs peer-tls-cert or tls-cert: the certificate of this node"},

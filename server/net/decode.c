@@ -140,11 +140,14 @@ int kv_decoded_pack(struct kv_arena *arena, struct kv_decoded_request *decoded)
 
 int kv_decode_check_login(const Kv__Login *login, struct kv_error *ret_error)
 {
-    if ((login->password.len > 0) + (login->token.len > 0) + (login->admin_key.len > 0) != 1) {
+    if ((login->password.len > 0) + (login->token.len > 0) + (login->admin_key.len > 0) +
+            (login->link.len > 0) !=
+        1) {
         return kv_error_set(
             ret_error, KV_INVALID, "a login has exactly one of password, token and admin_key");
     }
-    if (login->password.len + login->token.len + login->admin_key.len > KV_PASSWORD_BYTES_MAX) {
+    if (login->password.len + login->token.len + login->admin_key.len + login->link.len >
+        KV_PASSWORD_BYTES_MAX) {
         return kv_error_set(ret_error,
                             KV_INVALID,
                             "a password, token or key has at most %u bytes",
@@ -167,6 +170,7 @@ void kv_decode_cleanse_login(const Kv__Login *login)
         kv_crypto_cleanse(login->password.data, login->password.len);
         kv_crypto_cleanse(login->token.data, login->token.len);
         kv_crypto_cleanse(login->admin_key.data, login->admin_key.len);
+        kv_crypto_cleanse(login->link.data, login->link.len);
     }
 }
 
@@ -192,6 +196,7 @@ copy_login(const Kv__Login *login, struct kv_decoded_hello *ret_hello, struct kv
         ret_hello->login.password = copy_secret(login->password, ret_hello->secret);
         ret_hello->login.token = copy_secret(login->token, ret_hello->secret);
         ret_hello->login.admin_key = copy_secret(login->admin_key, ret_hello->secret);
+        ret_hello->login.link = copy_secret(login->link, ret_hello->secret);
     }
     return status;
 }

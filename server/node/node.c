@@ -301,6 +301,7 @@ int kv_node_open(const struct kv_node_options *options,
     kv_machine_observe_scripts(
         node->machine, options->script_observer, node->replica_status.last_index);
     kv_node_shards_follow(node);
+    node->greeting.start_index = node->replica_status.last_index;
     *ret_node = node;
     return 0;
 }
@@ -316,6 +317,7 @@ void kv_node_close(struct kv_node *node)
     kv_apply_mark_set(node->mark, node->replica_status.applied_index, KV_APPLY_DONE);
     kv_fiber_close(node->fiber);
     node->fiber = NULL;
+    kv_node_links_turn(node);
     for (int state = KV_OP_QUEUED; state < KV_OP_STATES; state++) {
         const bool is_begun =
             state == KV_OP_PROPOSED || state == KV_OP_FORWARDED || state == KV_OP_WAITING;
@@ -327,6 +329,7 @@ void kv_node_close(struct kv_node *node)
                          "the server is closing");
         }
     }
+    kv_node_greet_close(node);
     kv_counts_deinit(node);
     kv_heaps_deinit(&node->subscriptions.heaps);
     kv_watches_deinit(&node->watches);
@@ -435,6 +438,9 @@ static void arm_timer(struct kv_node *node)
     if (node->packing.wake_ms != 0 && node->packing.wake_ms < deadline) {
         deadline = node->packing.wake_ms;
     }
+    if (node->greeting.wake_ms != 0 && node->greeting.wake_ms < deadline) {
+        deadline = node->greeting.wake_ms;
+    }
     if (deadline != node->timer_ms) {
         node->timer_ms = deadline;
         node->env.clock.ops->set_timer(node->env.clock.clock, deadline);
@@ -468,6 +474,8 @@ static void serve_from_state(struct kv_node *node)
     const bool has_work = node->n_ops > 0 || node->subscriptions.n > 0;
 
     kv_node_shards_follow(node);
+    kv_node_links_turn(node);
+    kv_node_greet_turn(node);
     kv_node_holds_turn(node);
     kv_node_serve_reads(node);
     kv_hold_turn(node);
@@ -494,7 +502,7 @@ static void lead(struct kv_node *node)
     }
     kv_node_version_turn(node);
     kv_node_members_turn(node);
-    if (kv_node_waits_turn(node)) {
+    if (kv_node_waits_turn(node) && !kv_node_withholds_writes(node)) {
         kv_node_epoch_turn(node);
         kv_node_propose(node);
     }
@@ -736,6 +744,7 @@ void kv_node_status_get(struct kv_node *node, struct kv_node_status *ret_status)
     ret_status->topic_bytes = stats.topic_bytes;
     fill_channel_status(node, ret_status);
     kv_node_shards_status(node, &ret_status->shard);
+    ret_status->shard.broken_links = kv_node_count_broken_links(node);
     ret_status->unreclaimed_bytes = stats.unreclaimed_bytes;
     kv_node_memory_report(node, &ret_status->memory);
     ret_status->entries_proposed = node->entries_proposed;

@@ -49,8 +49,9 @@ bool kv_node_needs_index(const struct kv_node *node, const struct kv_op *op)
     if (request->command_case == KV__REQUEST__COMMAND_LOGIN) {
         return status->leader_id != 0 && node->unfit_index == 0;
     }
-    /* It reads the state, so it must not meet a paused command. */
-    if (request->command_case == KV__REQUEST__COMMAND_SHARD_REPORT) {
+    /* These read the state, so they must not meet a paused command. */
+    if (request->command_case == KV__REQUEST__COMMAND_SHARD_REPORT ||
+        request->command_case == KV__REQUEST__COMMAND_LINK_REPORT) {
         return true;
     }
     /* The reports are about this node, and change nothing in the cluster. */

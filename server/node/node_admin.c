@@ -212,6 +212,9 @@ KV_APART void kv_node_admin(struct kv_node *node, struct kv_op *op)
     case KV__REQUEST__COMMAND_SHARD_REPORT:
         kv_node_answer_shard_trial(node, op);
         return;
+    case KV__REQUEST__COMMAND_LINK_REPORT:
+        kv_node_answer_link_report(node, op);
+        return;
     case KV__REQUEST__COMMAND_USAGE_REPORT:
         answer_usage(node, op);
         return;

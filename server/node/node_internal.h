@@ -9,6 +9,8 @@
 #include "server/machine/coordination/subscribers.h"
 #include "server/node/node.h"
 #include "server/node/questions/question.h"
+#include "server/node/shards/greet.h"
+#include "server/node/shards/link.h"
 #include "server/node/shards/shards.h"
 #include "server/node/subscriptions/channel.h"
 #include "server/node/subscriptions/subscription.h"
@@ -364,6 +366,8 @@ struct kv_node {
     struct kv_node_reads reads;
     bool has_caught_up; /* as in struct kv_node_status */
     struct kv_node_shards shards;
+    struct kv_node_links links;
+    struct kv_node_greeting greeting;
 };
 
 /* node.c */

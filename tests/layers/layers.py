@@ -29,9 +29,10 @@ LAYERS = {
     "server/node": BELOW_NODE,
     "server/offline": [*BELOW_NODE, "server/node", "server/backups", "server/config"],
     "server/net": [*BELOW_NODE, "server/node"],
+    "server/link": [*BELOW_APIS, "server/config", "client/lib"],
     **{api: [*BELOW_APIS, "proto/redis", "server/config"] for api in APIS},
     # The program itself: what is in server/ but in no folder of it.
-    "server": [*BELOW_APIS, *APIS, "server/config", "server/offline"],
+    "server": [*BELOW_APIS, *APIS, "server/config", "server/offline", "server/link"],
     "client/include": [],
     "client/lib": ["common", "tls", "proto"],
     # `shard repair --from` loads backups.

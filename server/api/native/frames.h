@@ -1,8 +1,9 @@
 /* kvd's own protocol: what frames.c, which has its table, shares with frames_request.c,
- * frames_large.c, frames_login.c and frames_old.c. On the network thread. */
+ * frames_large.c, frames_link.c, frames_login.c and frames_old.c. On the network thread. */
 #ifndef KV_NET_FRAMES_H
 #define KV_NET_FRAMES_H
 
+#include "server/net/auth/link_pass.h"
 #include "server/net/net_internal.h"
 
 extern const struct kv_api kv_api_native;
@@ -25,6 +26,7 @@ struct kv_frames_conn {
     bool wants_access_key;
     struct kv_buf user_set;             /* packed, without its password */
     char name[KV_TRIAL_NAME_BYTES + 1]; /* of a client that does not route, for ShardReport */
+    struct kv_link_pass pass;           /* of a link */
 };
 
 static inline struct kv_frames_conn *kv_frames_of(struct kv_conn *conn)
@@ -75,6 +77,14 @@ void kv_frames_large_turn(struct kv_net_thread *thread);
 void kv_frames_large_free(struct kv_server *server);
 /* Drops the request of a connection that ends. */
 void kv_frames_large_end(struct kv_frames_conn *frames);
+
+/* --- frames_link.c --- */
+/* Logs a link in, and answers its hello. KV_UNAUTHENTICATED. */
+int kv_frames_link_hello(struct kv_frames_conn *frames,
+                         struct kv_slice pass,
+                         struct kv_error *ret_error) KV_MUST_CHECK;
+/* Checks a request of a link by the present secrets. Returns its status, or 1: it is answered. */
+int kv_frames_link_screen(struct kv_frames_conn *frames, struct kv_decoded_request *decoded);
 
 /* --- frames_login.c --- */
 /* As kv_frames_request(), of a hello. */

@@ -114,6 +114,17 @@ static void answer_hello(struct kv_conn *conn, const struct kv_login_outcome *ou
     }
 }
 
+static void answer_link(struct kv_frames_conn *frames, const Kv__Login *login)
+{
+    struct kv_error error;
+
+    if (kv_frames_link_hello(frames, kv_slice_of_proto(login->link), &error) != 0) {
+        answer_hello(&frames->conn,
+                     &(struct kv_login_outcome){
+                         .status = error.status, .message = error.message, .token = ""});
+    }
+}
+
 int kv_frames_hello(struct kv_frames_conn *frames, struct kv_slice body, struct kv_error *ret_error)
 {
     struct kv_conn *conn = &frames->conn;
@@ -140,6 +151,8 @@ int kv_frames_hello(struct kv_frames_conn *frames, struct kv_slice body, struct 
     status = conn->tls.is_one_too_many ? 0 : check_gate(conn, login, ret_error);
     if (conn->tls.is_one_too_many) {
         kv_conn_refuse_one_too_many(conn);
+    } else if (status == 0 && login && login->link.len > 0) {
+        answer_link(frames, login);
     } else if (status == 0 && (login || conn->certificate_user[0])) {
         status = begin_login(conn, login, answer_hello, ret_error);
     } else if (status == 0) {
@@ -323,7 +336,9 @@ bool kv_frames_screen(struct kv_frames_conn *frames,
     const struct kv_slice sent = decoded->bytes;
     int status = decoded->status;
 
-    if (request->command_case == KV__REQUEST__COMMAND_LOGIN) {
+    if (frames->conn.login.way == KV_LOGIN_BY_LINK) {
+        status = kv_frames_link_screen(frames, decoded);
+    } else if (request->command_case == KV__REQUEST__COMMAND_LOGIN) {
         frames->has_secret = true;
         status = status ? status : take_login(frames, decoded);
         status = status ? status : 1;

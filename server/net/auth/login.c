@@ -41,12 +41,14 @@ __attribute__((noinline)) static void find_user(struct kv_conn *conn,
     } else if (login->way == KV_LOGIN_BY_ADMIN_KEY) {
         login->state = KV_LOGIN_ADMINISTRATOR;
         login->user = NULL;
+    } else if (login->way == KV_LOGIN_BY_LINK) {
+        login->state = KV_LOGIN_LINK;
     } else {
         login->user = kv_directory_identify(directory, login->identity);
         login->state = login->user ? KV_LOGIN_USER : KV_LOGIN_ENDED;
     }
     login->is_stranger =
-        login->state != KV_LOGIN_USER && login->state != KV_LOGIN_ADMINISTRATOR &&
+        (login->state == KV_LOGIN_NONE || login->state == KV_LOGIN_ENDED) &&
         (conn->is_outside || (directory->mode == KV__AUTH_MODE__AUTH_ON && !login->user));
     /* A handshake may still bring a certificate. */
     login->directory_number = conn->tls.stage == KV_CONN_DECIDED ? directory->number : 0;

@@ -22,6 +22,7 @@ enum kv_login_way {
     KV_LOGIN_BY_TOKEN,
     KV_LOGIN_BY_ADMIN_KEY,
     KV_LOGIN_BY_ACCESS_KEY, /* an attempt checks only the id of the key, and never logs in */
+    KV_LOGIN_BY_LINK,       /* takes no attempt: frames_link.c checks each request */
 };
 
 enum kv_login_state {
@@ -29,6 +30,7 @@ enum kv_login_state {
     KV_LOGIN_ENDED, /* the user has another identity now, or is deleted */
     KV_LOGIN_USER,
     KV_LOGIN_ADMINISTRATOR,
+    KV_LOGIN_LINK,
 };
 
 /* The part of struct kv_conn that belongs to login*.c. Read it through kv_login_of(). */

@@ -332,7 +332,8 @@ static void decide(struct kv_login_attempt *attempt)
     case KV_LOGIN_BY_ADMIN_KEY:
         conclude(attempt, check_admin_key(attempt));
         return;
-    case KV_LOGIN_BY_ACCESS_KEY:
+    default:
+        KV_ASSERT(attempt->way == KV_LOGIN_BY_ACCESS_KEY);
         conclude(attempt, check_key_id(attempt, directory));
         return;
     }

@@ -366,6 +366,9 @@ static void add_shard_change(struct lines *lines, const Kv__ShardSet *set)
     case KV__SHARD_SET__CHANGE_REMOVE:
         add(text, " number=%" PRIu32, set->remove);
         break;
+    case KV__SHARD_SET__CHANGE_LINK_REPLACED:
+        add(text, " cluster_id=%" PRIu64, set->link_replaced);
+        break;
     case KV__SHARD_SET__CHANGE_REPAIR:
         add_slots(text, set->repair);
         break;

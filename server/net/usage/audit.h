@@ -10,6 +10,7 @@
 #define KV_AUDIT_NO_LOGIN "no login"
 #define KV_AUDIT_UNKNOWN_USER "unknown user"
 #define KV_AUDIT_ADMINISTRATOR "local administrator"
+#define KV_AUDIT_LINK "linked shard"
 
 /* A client. */
 struct kv_audit_source {

@@ -209,7 +209,8 @@ judge(struct kv_conn *conn, const struct kv_decoded_request *decoded, size_t byt
     uint64_t wait_ns;
     size_t n;
 
-    if (login->state == KV_LOGIN_ADMINISTRATOR || login->is_stranger) {
+    if (login->state == KV_LOGIN_ADMINISTRATOR || login->state == KV_LOGIN_LINK ||
+        login->is_stranger) {
         return verdict;
     }
     if (asking.user && !asking.lane) {

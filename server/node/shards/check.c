@@ -160,11 +160,13 @@ KV_APART bool kv_node_screen_write(struct kv_node *node, struct kv_op *op)
 
 bool kv_node_awaits_founding(struct kv_node *node, struct kv_op *op)
 {
-    if (node->shards.is_founding && op->state != KV_OP_INDEXED) {
+    const bool waits = node->shards.is_founding || kv_node_doubts_shard(node);
+
+    if (waits && op->state != KV_OP_INDEXED) {
         op->index = 0;
         kv_node_move(node, op, KV_OP_INDEXED);
     }
-    return node->shards.is_founding;
+    return waits;
 }
 
 bool kv_node_screen_read(struct kv_node *node, struct kv_op *op)

@@ -4,6 +4,7 @@ a move at any step."""
 import binascii
 import contextlib
 import itertools
+import os
 import pathlib
 
 from kvcluster import HOST, Cluster, Node, kv, run_kvctl, wait_until
@@ -34,6 +35,12 @@ class ShardNode(Node):
 
     def command(self, *options):
         return super().command(f"--redis-listen={self.redis_address}", *options)
+
+    def links(self):
+        with contextlib.closing(self.admin()) as client:
+            reply = client.call(link_report=kv.LinkReport())
+        assert reply.code == kv.OK, reply
+        return reply.link_report.links
 
 
 class Shard(Cluster):
@@ -151,6 +158,18 @@ class Shards(dict):
         for number in range(2, self.serving + 1):
             first, end = (SLOTS * n // self.serving for n in (number - 1, number))
             self.move(range(first, end), number)
+
+    def link(self):
+        """Links the shards with a new secret, and returns it. All running nodes then have it."""
+        secret = os.urandom(32)
+        sharded_id = self[1].state().sharded_id
+        for change in {"link_offer": secret}, {"link_keep": secret}, {"link_on": True}:
+            for number, shard in self.items():
+                shard.must(shard_set=kv.ShardSet(sharded_id=sharded_id, shard=number, **change))
+            for shard in self.values():
+                for node in filter(Node.is_running, shard.nodes.values()):
+                    wait_until(lambda: all(link.is_reached for link in node.links()), "the links work")
+        return secret
 
     def owners(self):
         """Returns the shard that serves each slot, or 0."""
