@@ -152,12 +152,12 @@ DEFINE_RUN(run_on, turn_on)
 DEFINE_RUN(run_off, turn_off)
 DEFINE_RUN(run_list, kvctl_shard_list)
 DEFINE_RUN(run_add, kvctl_shard_add)
+DEFINE_RUN(run_link, kvctl_shard_link)
 DEFINE_RUN(run_sync, kvctl_shard_sync)
 DEFINE_RUN(run_rebalance, kvctl_shard_rebalance)
 DEFINE_RUN(run_move, kvctl_shard_move)
 DEFINE_RUN(run_cancel, kvctl_shard_cancel)
 DEFINE_RUN(run_remove, kvctl_shard_remove)
-DEFINE_RUN(run_controller, kvctl_shard_controller)
 DEFINE_RUN(run_repair, kvctl_shard_repair)
 
 static const struct kvctl_command commands[] = {
@@ -210,8 +210,9 @@ static const struct kvctl_command commands[] = {
      .opens = true,
      .columns = "SHARD\tLEADER\tSLOTS\tRANGES\tKEYS\tBYTES\tMOVE",
      .summary = "list the shards with their leaders, slots, keys and moves",
-     .details = "Also names slots without exactly one owner, and shards whose users or settings "
-                "differ from those of shard 1.\nThe exit code is 3 if a shard does not answer, and "
+     .details = "Also names slots without exactly one owner, broken links, and shards whose users "
+                "or settings differ from those\nof shard 1. The exit code is 3 if a shard does not "
+                "answer, and "
                 "2 if a repair is needed.",
      .example = "kvctl shard list -o table",
      .run = run_list},
@@ -225,6 +226,16 @@ static const struct kvctl_command commands[] = {
                 "be off, or it must accept\nthe same login. The command can be run again.",
      .example = "kvctl shard add kv4:4700,kv5:4700,kv6:4700",
      .run = run_add},
+    {.name = "shard link",
+     .arguments = "",
+     .writes = true,
+     .opens = true,
+     .summary = "link the shards for pub/sub, or renew the secret of their links",
+     .details = "Every node must reach the client ports of every shard. Otherwise the exit code is "
+                "2, and the broken links are\nnamed. A renewal interrupts no link. shard add and "
+                "shard repair also link the shards.",
+     .example = "kvctl shard link",
+     .run = run_link},
     {.name = "shard sync",
      .arguments = "",
      .writes = true,
@@ -277,13 +288,14 @@ static const struct kvctl_command commands[] = {
      .run = run_remove},
     {.name = "shard controller",
      .arguments = "",
+     .options = KVCTL_OPTIONS(KVCTL_LINK),
      .opens = true,
      .stays = true,
      .summary = "keep the map of all shards current, and continue abandoned moves",
      .details = "Runs until it is interrupted, and prints a line for each change. It has no state: "
                 "run two, and give them\nendpoints of several shards.",
      .example = "kvctl shard controller",
-     .run = run_controller},
+     .run = kvctl_run_controller},
     {.name = "shard repair",
      .arguments = "ENDPOINTS...",
      .options = KVCTL_OPTIONS(KVCTL_GIVE),

@@ -206,6 +206,7 @@ int kvctl_shard_list(struct kvctl_shards *shards)
     }
     kvctl_out_slots(&out, "without_owner", &unowned);
     kvctl_out_slots(&out, "several_owners", &shared);
+    kvctl_shards_list_links(shards, &out);
     kvctl_out_end(&out);
     if (kv_slot_set_count(&unowned) > 0) {
         kvctl_shards_note(shards,

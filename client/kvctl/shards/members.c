@@ -175,6 +175,9 @@ int kvctl_shard_add(struct kvctl_shards *shards)
     }
     if (status == 0) {
         kvctl_shards_spread_hints(shards);
+        if (!shards->states.of[shard] || !shards->states.of[shard]->is_linked) {
+            kvctl_shards_link(shards);
+        }
         kvctl_shards_tell(shards,
                           shard,
                           is_new,
@@ -247,6 +250,10 @@ int kvctl_shard_remove(struct kvctl_shards *shards)
     }
     if (status == 0) {
         kvctl_shards_spread_hints(shards);
+        /* The disks of the removed shard have the secret. */
+        if (is_listed && kvctl_shards_are_linked(shards)) {
+            kvctl_shards_link(shards);
+        }
         kvctl_shards_tell(
             shards, shard, is_listed, is_listed ? "is removed; stop its nodes" : "is not listed");
     }

@@ -127,6 +127,19 @@ int kvctl_shards_check_new(struct kvctl_shards *shards,
 /* Makes the link's cluster that shard, with all that shards have in common with shard `from`. */
 int kvctl_shards_join(struct kvctl_shards *shards, uint32_t from, uint32_t shard) KV_MUST_CHECK;
 
+/* --- linking.c --- */
+/* Tells whether the state of any shard says so. */
+bool kvctl_shards_are_linked(const struct kvctl_shards *shards);
+/* Links the shards with a new secret, after kvctl_shards_spread_hints(). A failure is a warning. */
+void kvctl_shards_link(struct kvctl_shards *shards);
+/* Writes whether the surveyed shards are linked, and the links that are broken. */
+void kvctl_shards_list_links(struct kvctl_shards *shards, struct kvctl_out *out);
+/* Runs `shard controller`, and returns its exit code. */
+int kvctl_run_controller(struct kvctl *kvctl);
+/* For a repair, before it changes the lists. Each live shard learns that the clusters on its list
+ * are replaced, but for those in shards->states. */
+int kvctl_shards_note_replaced(struct kvctl_shards *shards) KV_MUST_CHECK;
+
 /* --- moves.c --- */
 /* Moves all slots of the shard to the others. */
 int kvctl_shards_drain(struct kvctl_shards *shards, uint32_t shard) KV_MUST_CHECK;
@@ -141,6 +154,7 @@ void kvctl_shards_tell(struct kvctl_shards *shards, uint32_t shard, bool changed
 int kvctl_shard_add(struct kvctl_shards *shards);
 int kvctl_shard_cancel(struct kvctl_shards *shards);
 int kvctl_shard_controller(struct kvctl_shards *shards);
+int kvctl_shard_link(struct kvctl_shards *shards);
 int kvctl_shard_list(struct kvctl_shards *shards);
 int kvctl_shard_move(struct kvctl_shards *shards);
 int kvctl_shard_rebalance(struct kvctl_shards *shards);
