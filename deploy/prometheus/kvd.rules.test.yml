@@ -397,3 +397,14 @@ tests:
         expr: count by (job) (ALERTS{alertname="KvdNoShardController", alertstate="firing"})
         exp_samples: [{labels: '{job="kvd"}', value: 1}]
       - {eval_time: 8m, expr: 'ALERTS{alertname="KvdNoShardController"}'}
+
+  - name: "KvdShardLinkBroken: a lasting fault, and a restart"
+    interval: 1m
+    input_series:
+      - {series: 'kvd_shard_broken_links{job="kvd"}', values: "1x7 0x3"}
+      - {series: 'kvd_shard_broken_links{job="kvd-s2"}', values: "0x4 1 1 0x4"}
+    promql_expr_test:
+      - eval_time: 6m
+        expr: count by (job) (ALERTS{alertname="KvdShardLinkBroken", alertstate="firing"})
+        exp_samples: [{labels: '{job="kvd"}', value: 1}]
+      - {eval_time: 9m, expr: 'ALERTS{alertname="KvdShardLinkBroken"}'}

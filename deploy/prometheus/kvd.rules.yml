@@ -237,8 +237,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }} was restored, and waits for kvctl shard repair"
-          description: "The shard serves no slot."
+          summary: "{{ $labels.job }} was restored or replaced, and serves nothing"
+          description: "A restored shard needs kvctl shard repair. A replaced one must be stopped."
           runbook: docs/operations/alerts.md#kvdshardneedsrepair
 
       - alert: KvdShardSlotsPaused
@@ -272,3 +272,13 @@ groups:
           summary: "No shard controller has reported to {{ $labels.job }} for {{ $value | humanizeDuration }}"
           description: "Redis clients may be sent to a dead leader, and an abandoned move stays open."
           runbook: docs/operations/alerts.md#kvdnoshardcontroller
+
+      - alert: KvdShardLinkBroken
+        expr: |
+          kvd_shard_broken_links > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not reach {{ $value }} shard(s)"
+          description: "Its Redis subscribers get no messages of these shards."
+          runbook: docs/operations/alerts.md#kvdshardlinkbroken

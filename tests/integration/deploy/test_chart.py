@@ -383,6 +383,8 @@ def test_shards_grow_shrink_and_are_restored(release):
         release.wait(lambda: len(release.nodes()) == shards, f"{shards} pods")
         assert [release.kubelet.client(*redis, "get", key).strip() for key in keys] == keys
         assert f"cluster_size:{shards}" in release.kubelet.client(*redis, "cluster", "info")
+        listed = release.kvctl("shard", "list", "--json")
+        assert '"broken_links":[],"linked":true' in listed
 
     release.install(values)
     wait_for_jobs()

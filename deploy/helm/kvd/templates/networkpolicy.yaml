@@ -23,7 +23,7 @@ spec:
         {{- if .Values.shards }}
         - podSelector:
             matchLabels: {{ include "kvd.controllerLabels" . }}
-        # For kvctl in the pod of a node.
+        # For the links between shards, and for kvctl in the pod of a node.
         - podSelector:
             matchLabels: {{ include "kvd.shardLabels" . }}
         {{- end }}

@@ -36,7 +36,8 @@ spec:
             matchLabels: {{ $labels }}
       containers:
         - name: controller
-          command: [kvctl, shard, controller]
+          # After an upgrade, the version for links becomes active long after the Job has ended.
+          command: [kvctl, shard, controller, --link]
           env:
             - {name: KVCTL_ENDPOINTS, value: "{{ $name }}:4700,{{ $name }}-shards:4700"}
             {{- include "kvd.login" . | nindent 12 }}
