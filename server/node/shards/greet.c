@@ -65,10 +65,10 @@ bool kv_node_doubts_shard(const struct kv_node *node)
     return greeter ? greeter->is_replaced || greeter->patient_until_ms != 0 : has_links(node);
 }
 
-/* The secret may still be in the log. */
+/* The secret may still be in the log. A leader that cannot write only refuses. */
 bool kv_node_withholds_writes(const struct kv_node *node)
 {
-    return node->options.ops->link_call &&
+    return node->options.ops->link_call && node->replica_status.can_write &&
            (!node->greeting.has_started || kv_node_doubts_shard(node));
 }
 
@@ -247,10 +247,23 @@ static bool greet_shards(struct kv_node *node, bool has_just_replayed)
     return greeter->patient_until_ms != 0;
 }
 
+/* The log is known only when consensus has started, and a leader may cut its end. */
+static bool has_replayed(struct kv_node *node)
+{
+    struct kv_node_greeting *greeting = &node->greeting;
+    struct kv_replica_status status;
+
+    kv_replica_status(node->replica, &status);
+    if (status.role == KV_ROLE_STARTING) {
+        return false;
+    }
+    greeting->start_index = greeting->start_index ? greeting->start_index : status.last_index;
+    return status.applied_index >= kv_min_u64(greeting->start_index, status.last_index);
+}
+
 void kv_node_greet_turn(struct kv_node *node)
 {
     struct kv_node_greeting *greeting = &node->greeting;
-    const struct kv_replica_status *status = &node->replica_status;
     const bool had_replayed = greeting->has_replayed;
     bool waits;
 
@@ -258,9 +271,7 @@ void kv_node_greet_turn(struct kv_node *node)
         return;
     }
     if (!had_replayed) {
-        kv_replica_status(node->replica, &node->replica_status);
-        greeting->has_replayed =
-            status->applied_index >= kv_min_u64(greeting->start_index, status->last_index);
+        greeting->has_replayed = has_replayed(node);
     }
     greeting->wake_ms = 0;
     waits = has_links(node) && greet_shards(node, greeting->has_replayed && !had_replayed);
