@@ -1,4 +1,4 @@
-"""Three hosts with fixed addresses and a memory cap. Their programs, files and node ids change."""
+"""Hosts with fixed addresses and a memory cap. Their programs, files and node ids change."""
 
 import shutil
 import subprocess
@@ -21,7 +21,8 @@ class Host(capped.Node):
         self.membership = [f"--node-id={number}", f"--members={cluster.members}"]
         self.peer_address = f"{HOST}:{cluster.peer_ports[number]}"
         self.redis_port, = free_ports(1)
-        self.certificate = cluster.certs / f"node-host{number}.pem"
+        self.name = f"host{cluster.peer_ports[number]}"
+        self.certificate = cluster.certs / f"node-{self.name}.pem"
 
     def command(self, *options):
         omitted, added = ["--node-id", "--members", "--redis-listen"], [*self.membership]
@@ -43,7 +44,7 @@ class Host(capped.Node):
                 f"--tls-crl={self.cluster.certs / 'crl.pem'}"]
 
     def issue_certificate(self):
-        self.cluster.cert("node", f"host{self.number}", HOST, "--yes")
+        self.cluster.cert("node", self.name, HOST, "--yes")
 
     def lose(self):
         """Kills the node, and deletes its files."""
@@ -58,17 +59,28 @@ class Host(capped.Node):
 class Hosts(capped.Cluster):
     node_class = Host
 
-    def __init__(self, directory, release):
+    def __init__(self, directory, release, nodes=3, options=(), certs=None):
+        """certs: a folder that several clusters share."""
         self.release = release
-        self.certs = directory / "certs"
+        self.certs = certs or directory / "certs"
         self.ca = self.certs / "ca.pem"
-        super().__init__(directory, MEMORY_BYTES)
-        self.cert("ca")
+        super().__init__(directory, MEMORY_BYTES, nodes, options)
+        if not self.ca.exists():
+            self.cert("ca")
         for host in self:
             host.issue_certificate()
 
     def __iter__(self):
         return iter(self.nodes.values())
+
+    def __exit__(self, *failure):
+        if self.nodes:
+            super().__exit__(*failure)
+
+    def retire(self):
+        """Ends the nodes for good. Some may be lost already."""
+        self.__exit__(ProcessLookupError)
+        self.nodes.clear()
 
     def cert(self, *words):
         run(KVCTL, "cert", *words, "--dir", self.certs)

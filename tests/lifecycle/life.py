@@ -10,7 +10,7 @@ import released
 from hosts import Hosts
 from kvcluster import MIB, PATIENCE_S, select_pause, wait_until
 from pythoncase import kvd
-from services import SETTING, LibraryHolder, Service, all_services
+from services import SETTING, LibraryHolder, all_services
 
 RECOVERY_S = 30
 FULLNESS = 0.8
@@ -47,15 +47,21 @@ class Life(contextlib.ExitStack):
         follow a restore fails in the services."""
         self.client = self.enter_context(kvd.Client(self.hosts.endpoints(), timeout=PATIENCE_S))
 
+    def clusters(self):
+        return [self.hosts]
+
     def status(self):
         return self.hosts.leader().ask_status()
 
-    def fill(self):
-        source = random.Random(0)
+    def fill_schedule(self, source):
         for first in range(0, MEMBERS, MEMBERS_PER_CALL):
             members = {source.randbytes(MEMBER_BYTES): first + i for i in range(MEMBERS_PER_CALL)}
             self.client.zset_add("schedule", members)
             self.checksums.update({score: zlib.crc32(name) for name, score in members.items()})
+
+    def fill(self):
+        source = random.Random(0)
+        self.fill_schedule(source)
         leader = self.hosts.leader()
         while (status := leader.ask_status()).used_bytes < FULLNESS * sure_limit(status):
             key, value = b"blobs/%d" % len(self.checksums), source.randbytes(BLOB_BYTES)
@@ -100,10 +106,10 @@ class Life(contextlib.ExitStack):
                 service.acquire_again()
         self.wait_working()
 
-    def wait_working(self, deadline=None, kinds=Service):
+    def wait_working(self, deadline=None, services=None):
         deadline = deadline or time.monotonic() + RECOVERY_S
-        waiting = {service: service.ledger.count(service.progress) for service in self.running
-                   if isinstance(service, kinds)}
+        waiting = {service: service.ledger.count(service.progress)
+                   for service in services or self.running}
         while waiting := {each: count for each, count in waiting.items() if not each.works(count)}:
             assert time.monotonic() < deadline, "\n".join(
                 [f"stuck or stale after {RECOVERY_S} s, with the value {self.values[-1]}:",
@@ -123,6 +129,7 @@ class Life(contextlib.ExitStack):
             except AssertionError as error:
                 raise AssertionError(f"{service.ledger.path}: {error}") from None
         self.check_data()
-        self.hosts.wait_serving()
-        for host in self.hosts:
-            assert host.peak_bytes() <= self.hosts.limit_bytes, f"the memory of host {host.number}"
+        for hosts in self.clusters():
+            hosts.wait_serving()
+            for host in hosts:
+                assert host.peak_bytes() <= hosts.limit_bytes, f"the memory of {host.directory}"

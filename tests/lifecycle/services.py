@@ -1,6 +1,6 @@
 """The clients of the cluster. Each is a process that starts once, and prints its ledger.
 
-To add a client, write its program, choose or derive its class, and name it in all_services().
+To add a client, write its program, choose or derive its class, and name it in common_services().
 """
 
 import contextlib
@@ -28,6 +28,7 @@ class Service:
 
     progress = None  # the entry that the client repeats while it works
     process = None
+    is_spread = False  # its keys lie on all shards
 
     def __init__(self, life, name, *command, since=released.FIRST):
         self.life, self.name, self.command, self.since = life, name, command, since
@@ -158,6 +159,10 @@ class Writer(Service):
         ledgers.check_items(entries, [*map(int, self.stored())], self.is_cache)
 
 
+class SpreadWriter(Writer):
+    is_spread = True
+
+
 class Cache(Writer):
     is_cache = True
 
@@ -188,7 +193,12 @@ class TableWriter(Writer):
             return [item["id"]["N"] for item in Table(db, self.name).items()]
 
 
-def all_services(life, node_package):
+def of_api(life, kind, name, since, key=None):
+    return kind(life, name, sys.executable, "-B", PROGRAMS / "apis.py", name, key or name,
+                since=since)
+
+
+def common_services(life, node_package):
     yield Configured(life, "kvctl-run", KVCTL, "run", "--prefix", CONFIG, "--cache", "cache.json",
                      "--", "sh", "-c", "echo value $SETTING; exec sleep infinity")
     yield Rendered(life, "kvctl-render", KVCTL, "render", "template", "rendered", "--watch",
@@ -204,12 +214,17 @@ def all_services(life, node_package):
         yield Watcher(life, f"{name}-watch", *program, "watch", SETTING)
         yield Counter(life, f"{name}-counter", *program, "count", f"{name}-counter")
 
-    def of_api(kind, name, since, key=None):
-        return kind(life, name, sys.executable, "-B", PROGRAMS / "apis.py", name, key or name,
-                    since=since)
+    yield of_api(life, Watcher, "etcd-watch", released.TENTH, SETTING)
+    yield of_api(life, Writer, "etcd-writer", released.TENTH)
+    yield of_api(life, TableWriter, "dynamodb-writer", released.ELEVENTH)
 
-    yield of_api(Watcher, "etcd-watch", released.TENTH, SETTING)
-    yield of_api(Writer, "etcd-writer", released.TENTH)
-    yield of_api(Queue, "redis-queue", released.TENTH)
-    yield of_api(Cache, "redis-cache", released.TENTH)
-    yield of_api(TableWriter, "dynamodb-writer", released.ELEVENTH)
+
+def all_services(life, node_package):
+    yield from common_services(life, node_package)
+    yield of_api(life, Queue, "redis-queue", released.TENTH)
+    yield of_api(life, Cache, "redis-cache", released.TENTH)
+
+
+def sharded_services(life, node_package):
+    yield from common_services(life, node_package)
+    yield of_api(life, SpreadWriter, "redis-cluster", released.ELEVENTH)

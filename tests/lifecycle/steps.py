@@ -24,13 +24,17 @@ def check_room(before, after):
         assert free > was_free - MIB, f"the upgrade took room: {was_free} free bytes, then {free}"
 
 
-def upgrade(life):
-    """operations/upgrade.md"""
-    for host in life.hosts.restart_order():
+def restart_with_this_build(life, hosts):
+    for host in hosts.restart_order():
         assert host.terminate() == 0
         life.change_setting()
         host.release = None
         host.start()
+
+
+def upgrade(life):
+    """operations/upgrade.md"""
+    restart_with_this_build(life, life.hosts)
     before = life.status()
     life.hosts.operate("cluster", "upgrade")
     life.start_services()
@@ -116,7 +120,8 @@ def begin_again(life, first, instructions, value):
     first.membership = ["--node-id=" + re.search(r"--node-id (\d+)", instructions)[1]]
     first.start()
     # These clients know all addresses, so one node is enough for them.
-    life.wait_working(kinds=(Configured, Counter))
+    life.wait_working(services=[service for service in life.running
+                                if isinstance(service, (Configured, Counter))])
     for host in life.hosts:
         if host is not first:
             host.join(first)

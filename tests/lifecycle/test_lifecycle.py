@@ -1,4 +1,4 @@
-"""One cluster goes through the procedures of the manual, under clients that are never restarted."""
+"""A cluster goes through the procedures of the manual, under clients that are never restarted."""
 
 import random
 import shutil
@@ -10,6 +10,7 @@ import chance
 import node_package
 import released
 import released_build
+import sharded
 import steps
 from ended import SANITIZE
 from life import Life
@@ -25,6 +26,16 @@ def package(tmp_path_factory):
     return node_package.checkout(tmp_path_factory.mktemp("tree"))
 
 
+def take(life, chosen_steps):
+    began = time.monotonic()
+    life.settle()
+    for step in chosen_steps:
+        print(f"{time.monotonic() - began:.0f} s: {step.__name__}, docs/{step.__doc__}")
+        step(life)
+        life.settle()
+    assert len(life.running) == len(life.services)
+
+
 @pytest.mark.parametrize("release, seed", [
     pytest.param(release, seed, id=f"{release.name}-seed-{seed}")
     for release, seed in LONG_FORM or SHORT_FORM])
@@ -35,13 +46,19 @@ def test_clients_outlive_each_step(release, seed, package, tmp_path, tmp_path_fa
         later = list(steps.AFTER_UPGRADE)
         if seed:
             life.chance.shuffle(later)
-        began = time.monotonic()
         life.begin(release, package)
-        life.settle()
-        for step in steps.upgrade, *later:
-            print(f"{time.monotonic() - began:.0f} s: {step.__name__}, docs/{step.__doc__}")
-            step(life)
-            life.settle()
-        assert len(life.running) == len(life.services)
+        take(life, [steps.upgrade, *later])
     for host in life.hosts:
         shutil.rmtree(host.directory)
+
+
+@pytest.mark.parametrize("seed", chance.seeds(0, 3)[:3] or [0])
+def test_clients_outlive_each_step_of_shards(seed, package, tmp_path):
+    release = released.ELEVENTH if seed else None
+    if release:
+        released_build.build_once(release)
+    with sharded.ShardedLife(tmp_path, random.Random(seed), is_long=bool(seed)) as life:
+        life.begin(release, package)
+        take(life, sharded.choose_steps(life))
+    for folder in tmp_path.glob("cluster*"):
+        shutil.rmtree(folder)

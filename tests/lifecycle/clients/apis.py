@@ -117,6 +117,16 @@ def redis_queue(prefix):
             time.sleep(PACE_S)
 
 
+def redis_cluster(prefix):
+    from redis.cluster import ClusterNode, RedisCluster
+    from redis.exceptions import RedisClusterException, RedisError
+
+    nodes = [ClusterNode(HOST, int(port)) for port in os.environ["REDIS_PORTS"].split(",")]
+    redis = RedisCluster(startup_nodes=nodes, socket_timeout=TIMEOUT_S, ssl=True, ssl_ca_certs=CA)
+    write_items(lambda number: redis.set(f"{prefix}/{number}", number),
+                (RedisError, RedisClusterException), lambda error: False)
+
+
 def dynamodb_writer(table):
     from aws_clients import boto
     from botocore.exceptions import BotoCoreError, ClientError
@@ -132,5 +142,6 @@ def dynamodb_writer(table):
 
 
 ROLES = {"etcd-writer": etcd_writer, "etcd-watch": etcd_watch, "redis-cache": redis_cache,
-         "redis-queue": redis_queue, "dynamodb-writer": dynamodb_writer}
+         "redis-queue": redis_queue, "redis-cluster": redis_cluster,
+         "dynamodb-writer": dynamodb_writer}
 ROLES[sys.argv[1]](sys.argv[2])
