@@ -592,10 +592,12 @@ int kvctl_shard_repair(struct kvctl_shards *shards)
     }
     status = status ? status : settle_moves(shards);
     status = status ? status : plan(&repair);
+    status = status ? status : kvctl_shards_note_replaced(shards);
     status = status ? status : repair_all(&repair);
     status = status ? status : kvctl_refill_run(shards, &repair.refill);
     if (status == 0) {
         kvctl_shards_spread_hints(shards);
+        kvctl_shards_link(shards);
     }
     return status;
 }

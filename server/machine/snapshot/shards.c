@@ -98,15 +98,6 @@ const struct kv_shard_table *kv_shards_item_table(struct kv_slice items)
     return NULL;
 }
 
-uint32_t kv_shards_item_to_repair(struct kv_slice items)
-{
-    const struct kv_shard_table *table = kv_shards_item_table(items);
-    const uint32_t number = kv_shard_table_to_repair(table);
-
-    kv_shard_table_release(table);
-    return number;
-}
-
 /* The records follow, and are counted as they come. */
 static bool load(struct kv_machine *machine, const Kv__ShardState *state, struct kv_slice cursor)
 {

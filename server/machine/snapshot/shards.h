@@ -13,8 +13,6 @@ struct kv_machine_loader;
 int kv_shards_item(const struct kv_machine *machine, struct kv_buf *items) KV_MUST_CHECK;
 /* Returns an owned table of that item among these whole ones. NULL: it is absent or malformed. */
 const struct kv_shard_table *kv_shards_item_table(struct kv_slice items);
-/* Returns kv_shard_table_to_repair() of that table. */
-uint32_t kv_shards_item_to_repair(struct kv_slice items);
 /* KV_CORRUPT. */
 int kv_loader_shard(struct kv_machine_loader *loader,
                     const struct kv_item *item,
