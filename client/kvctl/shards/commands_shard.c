@@ -193,7 +193,6 @@ static const struct kvctl_command commands[] = {
     {.name = "shard on",
      .arguments = "",
      .writes = true,
-     .opens = true,
      .summary = "end the trial, and refuse requests of several slots",
      .example = "kvctl shard on",
      .run = run_on},
@@ -238,12 +237,14 @@ static const struct kvctl_command commands[] = {
      .run = run_link},
     {.name = "shard sync",
      .arguments = "",
+     .options = KVCTL_OPTIONS(KVCTL_FROM_SHARD, KVCTL_DRY_RUN),
      .writes = true,
      .opens = true,
      .summary = "copy users, roles, quotas, functions and settings from shard 1",
      .details = "Also copies the mode of auth, and deletes what shard 1 does not have. Each shard "
-                "keeps its own data-limit and\nvoters.",
-     .example = "kvctl shard sync",
+                "keeps its own data-limit and\nvoters. A change that shard 1 has missed is undone, "
+                "also the deletion of a user: try --dry-run first.",
+     .example = "kvctl shard sync --dry-run",
      .run = run_sync},
     {.name = "shard rebalance",
      .arguments = "",
@@ -298,15 +299,17 @@ static const struct kvctl_command commands[] = {
      .run = kvctl_run_controller},
     {.name = "shard repair",
      .arguments = "ENDPOINTS...",
-     .options = KVCTL_OPTIONS(KVCTL_GIVE),
+     .options = KVCTL_OPTIONS(KVCTL_FROM_BACKUP, KVCTL_GIVE),
      .writes = true,
      .opens = true,
      .summary = "give each slot one owner after a restore or the loss of a shard",
      .details = "Takes one argument for each shard, also for the healthy ones. N=ENDPOINTS names "
                 "an empty cluster that replaces\nthe lost shard N at new addresses. Stop the "
                 "replaced nodes first. If a slot has no clear owner, the exit code\nis 2, and the "
-                "message asks for --give. The command can be run again, but not twice at once.",
-     .example = "kvctl shard repair kv1:4700,kv2:4700 kv4:4700,kv5:4700",
+                "message asks for --from or --give. The command can be run again, but not twice at "
+                "once.\n--from also takes a folder of sets, or one backup. It needs the memory of "
+                "the largest shard's data.",
+     .example = "kvctl shard repair --from backups kv1:4700,kv2:4700 kv4:4700,kv5:4700",
      .run = run_repair},
 };
 const struct kvctl_group kvctl_shard_group = KVCTL_GROUP("shards", "shards", commands);
