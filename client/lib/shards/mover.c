@@ -1,5 +1,6 @@
 #include "client/lib/shards/mover.h"
 
+#include "client/lib/shards/pacer.h"
 #include "common/limits.h"
 #include "common/math/min_max.h"
 #include "proto/bytes.h"
@@ -9,8 +10,8 @@
 #define NS_PER_MS UINT64_C(1000000)
 
 enum {
-    NS_PER_RECORD = 10000, /* leaves most of each shard's core to its clients */
-    CATCH_UP_MS = 500,     /* of a stall that the pace makes up for */
+    PACE_VERSION = 12, /* of the machine: MoveStep.pace exists */
+    FRESH_MS = 250,    /* an older piece is read again, because its wait adds to each TTL in it */
     PATIENCE_MS = 60000,
     BACKOFF_MIN_MS = 5,
     BACKOFF_MAX_MS = 500,
@@ -52,12 +53,15 @@ struct kv_mover {
     uint64_t writing_records;
     unsigned n_caught_up;
     bool is_fenced;
-    uint64_t read_due_ns, fence_ns;
+    uint64_t piece_ns, fence_ns;
+    struct kv_pacer pacer;
+    bool owes_pace; /* to the source */
 
     Kv__Request request;
     Kv__ShardGet get;
     Kv__MoveId step_id;
     Kv__MoveStep step;
+    Kv__MovePace pace;
     Kv__MoveRead read;
     Kv__MoveWrite write;
 };
@@ -80,7 +84,7 @@ int kv_mover_open(const struct kv_mover_options *options,
         mover->slots = *options->slots;
     }
     mover->patience_ns = (options->patience_ms ? options->patience_ms : PATIENCE_MS) * NS_PER_MS;
-    mover->stepped_ns = mover->read_due_ns = now_ns;
+    mover->stepped_ns = mover->pacer.read_due_ns = now_ns;
     kv_buf_init(&mover->position, KV_REPLY_BYTES_DEFAULT);
     kv_buf_init(&mover->next_position, KV_REPLY_BYTES_DEFAULT);
     kv_buf_init(&mover->content, KV_REPLY_BYTES_DEFAULT);
@@ -110,8 +114,10 @@ static void enter(struct kv_mover *mover, enum phase phase)
 {
     mover->phase = phase;
     mover->asked_id = mover->read_id = 0;
-    mover->has_piece = false;
+    mover->has_piece = mover->owes_pace = false;
     mover->n_caught_up = 0;
+    mover->progress.write_rate = 0;
+    kv_pacer_interrupt(&mover->pacer);
     kv__move_piece__init(&mover->piece);
 }
 
@@ -390,9 +396,22 @@ static void on_step(struct kv_mover *mover, const Kv__MoveRecord *record)
     }
 }
 
+static void note_pace(struct kv_mover *mover, uint64_t now_ns, const Kv__MovePiece *piece)
+{
+    struct kv_mover_progress *progress = &mover->progress;
+
+    progress->lag = piece->lag;
+    progress->max_lag = kv_max_u64(progress->max_lag, piece->lag);
+    if (kv_pacer_note(&mover->pacer, now_ns, piece) && !mover->is_fenced &&
+        mover->target.machine_version >= PACE_VERSION) {
+        mover->owes_pace = true;
+        progress->write_rate = mover->pacer.write_rate;
+        progress->has_slowed = progress->has_slowed || progress->write_rate != 0;
+    }
+}
+
 static int on_piece(struct kv_mover *mover, uint64_t now_ns, const Kv__MovePiece *piece)
 {
-    const uint64_t earliest_ns = now_ns - kv_min_u64(now_ns, CATCH_UP_MS * NS_PER_MS);
     int status = keep(&mover->position, piece->position);
 
     status = status ? status : keep(&mover->next_position, piece->next_position);
@@ -406,12 +425,12 @@ static int on_piece(struct kv_mover *mover, uint64_t now_ns, const Kv__MovePiece
     mover->has_piece = status == 0;
     mover->read_id = 0;
     mover->n_caught_up += piece->caught_up != 0;
-    mover->read_due_ns =
-        kv_max_u64(mover->read_due_ns, earliest_ns) + piece->records * NS_PER_RECORD;
+    mover->piece_ns = now_ns;
+    note_pace(mover, now_ns, piece);
     return status;
 }
 
-static void on_written(struct kv_mover *mover, uint64_t now_ns, const Kv__MoveRecord *record)
+static int on_written(struct kv_mover *mover, uint64_t now_ns, const Kv__MoveRecord *record)
 {
     mover->asked_id = 0;
     mover->progress.records += mover->writing_records;
@@ -422,7 +441,11 @@ static void on_written(struct kv_mover *mover, uint64_t now_ns, const Kv__MoveRe
                mover->n_caught_up >= CAUGHT_UP_BEFORE_FENCE) {
         mover->fence_ns = now_ns;
         plan_step(mover, KV__MOVE_STEP__STEP_FENCE, mover->id.number);
+    } else if (mover->has_piece && now_ns - mover->piece_ns > FRESH_MS * NS_PER_MS) {
+        mover->has_piece = false;
+        return keep(&mover->next_position, mover->piece.position);
     }
+    return 0;
 }
 
 static int on_reply(struct kv_mover *mover, uint64_t now_ns, bool is_read, const Kv__Reply *reply)
@@ -447,11 +470,10 @@ static int on_reply(struct kv_mover *mover, uint64_t now_ns, bool is_read, const
     }
     mover->stepped_ns = now_ns;
     mover->backoff_ms = 0;
-    if (mover->phase == STEP) {
-        on_step(mover, reply->move_step);
-    } else {
-        on_written(mover, now_ns, reply->move_write);
+    if (mover->phase == COPY) {
+        return on_written(mover, now_ns, reply->move_write);
     }
+    on_step(mover, reply->move_step);
     return 0;
 }
 
@@ -542,12 +564,30 @@ static uint64_t read_due_ns(const struct kv_mover *mover)
         (mover->piece.caught_up && mover->asked_id != 0)) {
         return UINT64_MAX;
     }
-    return mover->is_fenced || mover->piece.caught_up ? 0 : mover->read_due_ns;
+    return mover->is_fenced || mover->piece.caught_up ? 0 : mover->pacer.read_due_ns;
 }
 
 uint64_t kv_mover_wake_ns(const struct kv_mover *mover)
 {
-    return mover->progress.is_over ? UINT64_MAX : kv_min_u64(ask_due_ns(mover), read_due_ns(mover));
+    if (mover->progress.is_over) {
+        return UINT64_MAX;
+    }
+    return mover->owes_pace ? 0 : kv_min_u64(ask_due_ns(mover), read_due_ns(mover));
+}
+
+/* Its answer is ignored: the next window sends another one. */
+static void fill_pace(struct kv_mover *mover, Kv__Request *request)
+{
+    kv__move_pace__init(&mover->pace);
+    mover->pace.lag = mover->progress.lag;
+    mover->pace.write_rate = mover->progress.write_rate;
+    kv__move_step__init(&mover->step);
+    mover->step.id = &mover->id;
+    mover->step.step_case = KV__MOVE_STEP__STEP_PACE;
+    mover->step.pace = &mover->pace;
+    mover->owes_pace = false;
+    request->command_case = KV__REQUEST__COMMAND_MOVE_STEP;
+    request->move_step = &mover->step;
 }
 
 static void fill_request(struct kv_mover *mover, Kv__Request *request)
@@ -577,6 +617,10 @@ bool kv_mover_next(struct kv_mover *mover, uint64_t now_ns, struct kv_shard_ask 
     }
     kv__request__init(&mover->request);
     *ret_ask = (struct kv_shard_ask){++mover->last_id, mover->id.source, &mover->request};
+    if (mover->owes_pace) {
+        fill_pace(mover, &mover->request);
+        return true;
+    }
     if (ask_due_ns(mover) <= now_ns) {
         mover->asked_id = ret_ask->id;
         ret_ask->shard = asked_shard(mover);

@@ -42,9 +42,12 @@ struct kv_mover_progress {
     /* Then: status 0 if it did what was asked. After KV_COMPACTED, KV_NO_SPACE and KV_INVALID with
      * MOVE_REFUSED, fewer slots may succeed. KV_BUSY: one of the shards is in another move. */
     struct kv_error error;
-    uint64_t keys;     /* of the slots, at the source */
-    uint64_t records;  /* written to the target */
-    uint64_t pause_ns; /* from sending the fence to the answer of the takeover */
+    uint64_t keys;         /* of the slots, at the source */
+    uint64_t records;      /* written to the target */
+    uint64_t pause_ns;     /* from sending the fence to the answer of the takeover */
+    uint64_t lag, max_lag; /* as in MovePiece */
+    uint64_t write_rate;   /* as in MovePace */
+    bool has_slowed;       /* it has set one */
 };
 
 struct kv_mover;

@@ -39,6 +39,7 @@ int kv_machine_open(struct kv_machine **ret_machine)
     machine->serve_per_command = KV_WAITERS_SERVED_MAX;
     machine->count_per_entry = KV_QUOTA_COUNT_KEYS;
     machine->records_per_piece = KV_PIECE_RECORDS;
+    machine->move_late_ms = KV_MOVE_LATE_MS;
     machine->sweep_per_entry = KV_HIDDEN_SWEPT_KEYS;
     *ret_machine = machine;
     return 0;

@@ -1,9 +1,11 @@
 /* Requests for an incoming slot wait for its takeover. Otherwise their clients would go back and
- * forth between the fenced source and this shard. A held op stays in the node's queue, and the
- * machine decides its answer after the release. */
+ * forth between the fenced source and this shard. Writes to a leaving slot wait while its move
+ * cannot catch up. A held op stays in the node's queue, and the machine decides its answer after
+ * the release. */
 #include "common/budget.h"
 #include "common/math/min_max.h"
 #include "common/reached.h"
+#include "server/machine/commands/shards/move_pace.h"
 #include "server/machine/commands/shards/slots.h"
 #include "server/node/node_internal.h"
 
@@ -29,20 +31,77 @@ static void hold_until(struct kv_node *node, struct kv_op *op, uint64_t due_ms)
     kv_node_move(node, op, KV_OP_HELD);
 }
 
+/* A client needs its answer, if only a MOVED, before its deadline. */
+static uint64_t latest_due_ms(const struct kv_node *node, const struct kv_op *op)
+{
+    const uint64_t now_ms = kv_node_now_ns(node) / 1000000;
+    const uint64_t left_ms = kv_max_u64(op->deadline_ns / 1000000, now_ms) - now_ms;
+
+    return (now_ms + kv_min_u64(left_ms / 2, HOLD_MS)) / TICK_MS * TICK_MS;
+}
+
 bool kv_node_hold(struct kv_node *node, struct kv_op *op, const struct kv_refusal *refusal)
 {
     const struct kv_node_shards *shards = &node->shards;
-    uint64_t now_ms, left_ms;
 
     if (!shards->has_incoming || op->was_held || refusal->error.status != KV_MOVED ||
         shards->table->states[refusal->hint.slot] != KV__SLOT_STATE__SLOT_INCOMING) {
         return false;
     }
-    /* A client with an old map needs its MOVED before its deadline. */
-    now_ms = kv_node_now_ns(node) / 1000000;
-    left_ms = kv_max_u64(op->deadline_ns / 1000000, now_ms) - now_ms;
-    hold_until(node, op, (now_ms + kv_min_u64(left_ms / 2, HOLD_MS)) / TICK_MS * TICK_MS);
+    hold_until(node, op, latest_due_ms(node, op));
     return true;
+}
+
+/* Estimates the elements that one command writes to a leaving slot. A message is not moved. */
+static uint64_t leaving_elements(const struct kv_node *node, const Kv__Request *request)
+{
+    const struct kv_shard_table *table = node->shards.table;
+    const struct kv_route route = kv_command_slot(&table->homes, request);
+
+    if (route.kind != KV_ROUTE_SLOT || table->states[route.slot] != KV__SLOT_STATE__SLOT_LEAVING ||
+        request->command_case == KV__REQUEST__COMMAND_PUBLISH ||
+        kv_command_classify(request) != KV_COMMAND_WRITE) {
+        return 0;
+    }
+    return 1 + kv_min_u64(kv_machine_estimate(
+                              node->machine, request, kv__request__get_packed_size(request)),
+                          UINT32_MAX);
+}
+
+static uint64_t cost_of(const struct kv_node *node, const Kv__Request *request)
+{
+    uint64_t sum = 0;
+
+    if (request->command_case != KV__REQUEST__COMMAND_TXN || !request->txn->is_group) {
+        return leaving_elements(node, request);
+    }
+    for (size_t i = 0; i < request->txn->n_then; i++) {
+        sum += leaving_elements(node, request->txn->then[i]);
+    }
+    return kv_min_u64(sum, UINT32_MAX);
+}
+
+/* Charges a write to the move's write rate. Returns when it is due; 0: now. */
+static uint64_t slowed_due_ms(struct kv_node *node, const struct kv_op *op)
+{
+    struct kv_node_shards *shards = &node->shards;
+    const uint64_t rate = shards->table->is_moving ? kv_move_pace_of(node->machine).write_rate : 0;
+    const uint64_t cost = rate == 0 || op->was_held ? 0 : cost_of(node, op->request);
+    uint64_t now_ns, due_ns, due_ms;
+
+    if (cost == 0) {
+        return 0;
+    }
+    now_ns = kv_node_now_ns(node);
+    due_ns = kv_max_u64(shards->slowed_ns, now_ns);
+    shards->slowed_ns =
+        kv_min_u64(due_ns + cost * 1000000000 / rate, now_ns + HOLD_MS * UINT64_C(1000000));
+    due_ms = kv_min_u64(due_ns / 1000000 / TICK_MS * TICK_MS, latest_due_ms(node, op));
+    if (due_ms <= now_ns / 1000000) {
+        return 0;
+    }
+    KV_REACHED("write-slowed");
+    return due_ms;
 }
 
 /* A mover may share its connection with other work. A late renewal could lose a lease. */
@@ -55,10 +114,17 @@ static bool may_pass(const Kv__Request *request)
 
 bool kv_node_hold_in_order(struct kv_node *node, struct kv_op *op)
 {
-    if (op->listener->n_held == 0 || may_pass(op->request)) {
+    const uint64_t due_ms = slowed_due_ms(node, op);
+    const bool follows = op->listener->n_held > 0 && !may_pass(op->request);
+
+    if (due_ms == 0 && !follows) {
         return false;
     }
-    hold_until(node, op, op->listener->held_until_ms);
+    /* The wait must not make a write fail whose client has set no deadline. */
+    if (due_ms != 0 && op->is_patient && op->deadline_ns != UINT64_MAX) {
+        op->deadline_ns += HOLD_MS * UINT64_C(1000000);
+    }
+    hold_until(node, op, follows ? kv_max_u64(due_ms, op->listener->held_until_ms) : due_ms);
     return true;
 }
 
@@ -82,7 +148,7 @@ static void release(struct kv_node *node, struct kv_op *op)
     }
 }
 
-/* The writes of a connection are due together, so they keep their order. */
+/* No write is due before an earlier one of its connection, so they keep their order. */
 void kv_node_holds_turn(struct kv_node *node)
 {
     struct kv_node_shards *shards = &node->shards;

@@ -1,6 +1,7 @@
 #include "tests/sim/shards/handovers.h"
 
 #include "common/reached.h"
+#include "server/machine/commands/shards/piece.h"
 #include "server/machine/commands/shards/slots.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/types/limiter.h"
@@ -29,7 +30,8 @@ struct change {
     struct kv_slot_set slots;
     int64_t revision;
     int64_t opened_ms,
-        time_ms; /* cluster times: of the move's first step here, and of the change */
+        time_ms;     /* cluster times: of the move's first step here, and of the change */
+    int64_t late_ms; /* that the move's last pass tolerates */
     struct item *items;
     size_t n_items, capacity;
 };
@@ -48,6 +50,7 @@ struct handovers {
     size_t n_ticks, ticks_capacity;
     const struct kv_shard_table *table; /* of the last look; one reference */
     int64_t opened_ms;
+    uint64_t pass; /* of the incoming move, at the last look */
     struct kv_arena arena;
 };
 
@@ -172,6 +175,7 @@ static void add_change(struct handovers *handovers,
                             .order = handovers->n_changes,
                             .revision = machine->store.revision,
                             .opened_ms = handovers->opened_ms,
+                            .late_ms = machine->move_late_ms << handovers->pass / 2,
                             .time_ms = machine->cluster_time_ms};
 
     for (size_t i = 0; i < KV_SLOT_SET_BYTES; i++) {
@@ -208,6 +212,7 @@ void handovers_look(struct handovers *handovers,
     const struct kv_shard_table *table = kv_machine_shard_table(machine);
     const struct kv_shard_table *former = handovers->table;
     const struct kv_slot_set *before;
+    struct kv_piece_position at;
     uint64_t at_ns;
 
     if (!table) {
@@ -219,6 +224,10 @@ void handovers_look(struct handovers *handovers,
     handovers->ticks[handovers->n_ticks++] =
         (struct tick){table->number, at_ns, machine->cluster_time_ms};
     check_waiters(machine, checkers);
+    if (kv_moves_stage(&machine->store) == KV_MOVE_RECEIVING) {
+        handovers->pass =
+            kv_piece_get_position(kv_buf_slice(&machine->store.moves->position), &at) ? at.pass : 0;
+    }
     if (table == former) {
         return;
     }
@@ -320,7 +329,7 @@ static void compare(const struct handovers *handovers,
     drop_due(loss, gain, is_takeover ? source_ms : gain->time_ms);
     if (is_takeover) {
         shift.min_ms = gain->opened_ms - source_ms - LATE_MS;
-        shift.max_ms = gain->time_ms - loss->opened_ms + LATE_MS;
+        shift.max_ms = gain->time_ms - loss->time_ms + 1 + gain->late_ms;
     } else {
         KV_REACHED("move-refused-after-fence");
     }

@@ -48,6 +48,7 @@ struct sim_movers {
     size_t n_letters, capacity;
     size_t n_writes; /* of moves, that have no answer yet */
     unsigned death_permille, late_permille, again_permille, strike_permille; /* of requests */
+    unsigned slow_permille;                                                  /* of pieces */
     unsigned rest_ms; /* between two lives, at most */
     bool is_limited[SIM_SHARDS_MAX + 1];
     struct kv_arena arena;
@@ -257,6 +258,23 @@ static void disturb_pause(struct sim_movers *movers, Kv__MoveId *id)
     }
 }
 
+/* Sends what a mover does that cannot catch up. Few runs are long enough for a real one. */
+static void slow_writers(struct sim_movers *movers, Kv__MoveId *id)
+{
+    Kv__MovePace pace = KV__MOVE_PACE__INIT;
+    Kv__Request request = KV__REQUEST__INIT;
+    Kv__MoveStep step;
+
+    pace.write_rate = pick(movers, 4) ? 8u << pick(movers, 8) : 0;
+    kv__move_step__init(&step);
+    step.id = id;
+    step.step_case = KV__MOVE_STEP__STEP_PACE;
+    step.pace = &pace;
+    request.command_case = KV__REQUEST__COMMAND_MOVE_STEP;
+    request.move_step = &step;
+    post(movers, id->source, keep(movers, &request), 0);
+}
+
 static void send_ask(struct sim_movers *movers, struct actor *actor, const struct kv_shard_ask *ask)
 {
     const unsigned shard = ask->shard ? ask->shard : sim_shards_any(movers->shards)->shard;
@@ -285,6 +303,10 @@ static void send_ask(struct sim_movers *movers, struct actor *actor, const struc
                          (ask->request->move_step->end == KV__MOVE_OUTCOME__MOVE_TAKEN ? 1 : 4) *
                              movers->again_permille)) {
         repeat_copy(movers, ask->request->move_step->id->target);
+    }
+    if (ask->request->command_case == KV__REQUEST__COMMAND_MOVE_READ &&
+        has_fault(movers, movers->slow_permille)) {
+        slow_writers(movers, ask->request->move_read->id);
     }
     if (has_fault(movers, times * movers->strike_permille)) {
         push(movers, STRIKE, shard, 1000 * pick(movers, STRIKE_MAX_US));
@@ -478,6 +500,7 @@ void sim_movers_begin(struct sim_shards *shards)
     movers->late_permille = (unsigned)pick(movers, 30);
     movers->again_permille = (unsigned)pick(movers, 200);
     movers->strike_permille = (unsigned)pick(movers, 30);
+    movers->slow_permille = pick(movers, 3) ? 0 : 200;
     movers->rest_ms = 10 + (unsigned)pick(movers, shards->front->profile.duration_ms / 10);
     kv_arena_init(&movers->arena, SIZE_MAX);
     for (unsigned i = 0; i < ACTORS; i++) {

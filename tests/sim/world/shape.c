@@ -58,6 +58,7 @@ void shape_moves(struct kv_machine *machine, size_t records)
 {
     if (records > 0) {
         machine->records_per_piece = records;
+        machine->move_late_ms = 10 + (int64_t)records;
         machine->sweep_per_entry = 1 + records / 16;
     }
 }

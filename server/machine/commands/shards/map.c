@@ -65,6 +65,7 @@ int kv_run_shard_get(struct kv_machine *machine,
     kv_move_describe(machine, state);
     if (request->shard_get->with_counts) {
         describe_counts(machine, state);
+        state->space = kv_move_space(machine);
     }
     return 0;
 }

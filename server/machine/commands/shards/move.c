@@ -3,12 +3,16 @@
 
 #include "common/math/min_max.h"
 #include "proto/bytes.h"
+#include "server/machine/commands/cluster/cache.h"
+#include "server/machine/commands/shards/move_pace.h"
 
 #include <inttypes.h>
 #include <string.h>
 
 /* Of struct kv_moves' records. */
 enum { OWN_RECORD = 0 };
+/* So long a pace outlives its mover, which sends four in a second. */
+enum { PACE_MS = 2000 };
 
 /* ---------------------------------------------------------------- the move that is named */
 
@@ -166,6 +170,8 @@ static void record_outcome(struct kv_store *store, Kv__MoveOutcome outcome)
     moves->stage = KV_MOVE_NONE;
     moves->number = moves->n_partial = moves->peer = 0;
     moves->slots = (struct kv_slot_set){0};
+    moves->has_max_shift = false;
+    moves->pace = (struct kv_move_pace){0};
     kv_buf_clear(&moves->position);
 }
 
@@ -230,6 +236,27 @@ static int begin(struct step *step, uint64_t index)
     (void)open_move(step, KV_MOVE_SENDING, step->id->target);
     kv_shards_set_states(store->shards, &step->slots, KV__SLOT_STATE__SLOT_LEAVING, 0);
     return 0;
+}
+
+static int set_pace(struct step *step, const Kv__MovePace *pace, int64_t now_ms)
+{
+    const int status = kv_move_check_open(step->store, step->id, step->error);
+
+    if (status == 0) {
+        step->store->moves->pace =
+            (struct kv_move_pace){pace->lag, pace->write_rate, now_ms + PACE_MS};
+    }
+    return status;
+}
+
+struct kv_move_pace kv_move_pace_of(const struct kv_machine *machine)
+{
+    const struct kv_store *store = &machine->store;
+
+    return kv_moves_stage(store) == KV_MOVE_SENDING &&
+                   kv_present_ms(machine) < store->moves->pace.until_ms
+               ? store->moves->pace
+               : (struct kv_move_pace){0};
 }
 
 static int fence(struct step *step, struct kv_machine *machine)
@@ -395,6 +422,9 @@ static int take_step(struct kv_machine *machine, const Kv__MoveStep *command, st
     case KV__MOVE_STEP__STEP_ACCEPT:
         status = kv_move_check_shard(step->store, id, id->target, step->error);
         return status ? status : accept_slots(step);
+    case KV__MOVE_STEP__STEP_PACE:
+        status = kv_move_check_shard(step->store, id, id->source, step->error);
+        return status ? status : set_pace(step, command->pace, machine->cluster_time_ms);
     case KV__MOVE_STEP__STEP_FENCE:
         status = kv_move_check_shard(step->store, id, id->source, step->error);
         return status ? status : fence(step, machine);
@@ -434,6 +464,7 @@ static void describe_open(struct kv_machine *machine, Kv__ShardState *state)
     const struct kv_shards *shards = machine->store.shards;
     const struct kv_moves *moves = machine->store.moves;
     const bool is_source = kv_moves_is_source(&machine->store);
+    const struct kv_move_pace pace = kv_move_pace_of(machine);
     Kv__Move *move = kv_reply_alloc(machine, sizeof *move);
     Kv__MoveId *id = kv_reply_alloc(machine, sizeof *id);
 
@@ -450,11 +481,29 @@ static void describe_open(struct kv_machine *machine, Kv__ShardState *state)
     if (!kv_caller_readable(&machine->caller)) {
         move->position = kv_proto_of_slice(kv_buf_slice(&moves->position));
     }
+    if (pace.until_ms != 0) {
+        move->pace = kv_reply_alloc(machine, sizeof *move->pace);
+        kv__move_pace__init(move->pace);
+        move->pace->lag = pace.lag;
+        move->pace->write_rate = pace.write_rate;
+    }
     state->move = move;
     state->self->move_source = id->source;
     state->self->move_target = id->target;
     state->self->move_slots = kv_slot_set_count(&moves->slots);
     state->self->move_keys = kv_moves_count(&machine->store).keys;
+}
+
+Kv__ShardSpace *kv_move_space(struct kv_machine *machine)
+{
+    Kv__ShardSpace *space = kv_reply_alloc(machine, sizeof *space);
+
+    kv__shard_space__init(space);
+    space->limit = kv_settings_data_limit(&machine->settings);
+    space->held = kv_machine_held_bytes(machine);
+    space->keys = kv_machine_live_bytes(machine) - kv_topics_data_bytes(&machine->topics);
+    space->evictable = kv_machine_estimate_cache_bytes(machine) - machine->topics.spare_bytes;
+    return space;
 }
 
 void kv_move_describe(struct kv_machine *machine, Kv__ShardState *state)

@@ -8,6 +8,8 @@
 
 /* Fills `move`, `records`, and what `self` says of the move. They live until the next command. */
 void kv_move_describe(struct kv_machine *machine, Kv__ShardState *state);
+/* Returns what a plan of moves needs to know of the data limit, for as long. */
+Kv__ShardSpace *kv_move_space(struct kv_machine *machine);
 /* Ends the open move, if there is one, for a repair. The caller gives the slots their states. */
 void kv_move_abandon(struct kv_machine *machine);
 

@@ -10,7 +10,7 @@
 
 #include <inttypes.h>
 
-enum { CONTENT_BYTES_MIN = 4096, RECORDS_AHEAD = 8 };
+enum { CONTENT_BYTES_MIN = 4096, RECORDS_AHEAD = 8, GLANCES_PER_LOOK = 4 };
 
 struct maker {
     struct kv_store *store;
@@ -19,6 +19,8 @@ struct maker {
     size_t size, capacity, max_size;
     uint64_t n_items;
     uint64_t n_looks, max_looks;
+    uint64_t n_glances;
+    uint64_t lag; /* as in MovePiece */
 };
 
 static bool is_full(const struct maker *maker)
@@ -30,6 +32,14 @@ static bool is_full(const struct maker *maker)
 static void look(struct maker *maker, const struct kv_record *record)
 {
     maker->n_looks += 1 + kv_record_key_size(record) / KV_KIB;
+}
+
+/* Counts a change that the piece leaves out. Those of other slots must not hold the move up. */
+static void glance(struct maker *maker, const struct kv_record *event)
+{
+    maker->n_glances++;
+    maker->n_looks +=
+        (maker->n_glances % GLANCES_PER_LOOK == 0) + kv_record_key_size(event) / KV_KIB;
 }
 
 static bool is_moving(const struct maker *maker, struct kv_slice key)
@@ -69,7 +79,7 @@ static bool is_within(const struct kv_piece_position *at, struct kv_slice key)
 
 static bool is_copied(const struct kv_piece_position *at, struct kv_slice key)
 {
-    return at->cursor == KV_PIECE_AT_END || kv_slice_compare(key, at->key) < 0 ||
+    return at->cursor == KV_PIECE_AT_END || at->pass > 0 || kv_slice_compare(key, at->key) < 0 ||
            is_within(at, key);
 }
 
@@ -126,6 +136,7 @@ static bool add_change(struct maker *maker, struct kv_record *event, uint64_t fi
     const struct kv_record *record = kv_history_resolve(&maker->store->tree, event);
     const struct kv_record *before;
 
+    look(maker, record);
     if (!record->is_large) {
         add(maker, record, false);
         return true;
@@ -155,12 +166,14 @@ static bool add_changes(struct maker *maker)
             at->records = 0;
         }
         if (is_full(maker)) {
+            maker->lag = end - sequence;
             return false;
         }
-        look(maker, event);
-        if (!event->is_element && !event->superseded && is_copied(at, kv_record_key(event)) &&
-            is_moving(maker, kv_record_key(event)) &&
-            !add_change(maker, event, sequence - at->records)) {
+        if (event->is_element || event->superseded || !is_copied(at, kv_record_key(event)) ||
+            !is_moving(maker, kv_record_key(event))) {
+            glance(maker, event);
+        } else if (!add_change(maker, event, sequence - at->records)) {
+            maker->lag = end - sequence + at->records - at->elements;
             return false;
         }
         kv_copies_rewind(&store->copies, mark);
@@ -174,8 +187,15 @@ static bool add_changes(struct maker *maker)
 
 static void set_cursor(struct maker *maker, enum kv_piece_cursor cursor, struct kv_slice key)
 {
-    maker->at =
-        (struct kv_piece_position){.revision = maker->at.revision, .cursor = cursor, .key = key};
+    maker->at = (struct kv_piece_position){
+        .revision = maker->at.revision, .cursor = cursor, .key = key, .pass = maker->at.pass};
+}
+
+/* A further pass sends only the records that hold a time. */
+static bool is_wanted(const struct maker *maker, const struct kv_record *record)
+{
+    return maker->at.pass == 0 || record->has_expiry || record->has_fields ||
+           record->type == KV_MACHINE_TYPE_LIMITER;
 }
 
 /* A name may have megabytes, so the position holds its beginning and a rank. */
@@ -200,7 +220,10 @@ static bool add_collection(struct maker *maker, const struct kv_record *record)
     struct kv_collection collection;
     struct kv_element_cursor cursor;
 
-    add(maker, record, continues);
+    add(maker, record, continues || maker->at.pass > 0);
+    if (maker->at.pass > 0 && !(record->type == KV_MACHINE_TYPE_HASH && record->has_fields)) {
+        return true;
+    }
     kv_collection_view(maker->store, record, &collection);
     if (continues) {
         const uint64_t rank = kv_element_rank(&collection, maker->at.name);
@@ -217,7 +240,9 @@ static bool add_collection(struct maker *maker, const struct kv_record *record)
             return false;
         }
         look(maker, element);
-        add(maker, element, false);
+        if (is_wanted(maker, element)) {
+            add(maker, element, false);
+        }
         kv_copies_rewind(copies, mark);
     }
     return true;
@@ -245,7 +270,7 @@ static void add_live(struct maker *maker)
         }
         kv_tree_cursor_prefetch(&cursor, RECORDS_AHEAD);
         look(maker, record);
-        if (!is_moving(maker, kv_record_key(record))) {
+        if (!is_wanted(maker, record) || !is_moving(maker, kv_record_key(record))) {
             continue;
         }
         if (!record->is_large) {
@@ -313,6 +338,7 @@ static Kv__MovePiece *make_piece(struct maker *maker)
 {
     struct kv_store *store = maker->store;
     Kv__MovePiece *piece = kv_store_alloc(store, sizeof *piece);
+    uint64_t n_looks;
     bool is_present;
     uint8_t *next;
 
@@ -320,6 +346,10 @@ static Kv__MovePiece *make_piece(struct maker *maker)
     maker->content = kv_store_alloc(store, maker->capacity);
     maker->size = KV_PIECE_HEAD_BYTES;
     is_present = add_changes(maker);
+    kv__move_piece__init(piece);
+    piece->changes = maker->n_items;
+    piece->lag = maker->lag;
+    n_looks = maker->n_looks;
     /* H5 */
     if (is_present && kv_moves_count(store).keys == 0) {
         set_cursor(maker, KV_PIECE_AT_END, kv_slice_of(NULL, 0));
@@ -328,10 +358,10 @@ static Kv__MovePiece *make_piece(struct maker *maker)
     }
     next =
         kv_store_alloc(store, KV_PIECE_FIXED_BYTES_MAX + maker->at.key.size + maker->at.name.size);
-    kv__move_piece__init(piece);
     piece->next_position =
         kv_proto_of(next, (size_t)(kv_piece_put_position(next, &maker->at) - next));
     piece->content = kv_proto_of(maker->content, maker->size);
+    piece->scanned = maker->n_looks - n_looks;
     piece->records = maker->n_items;
     piece->caught_up = is_present && maker->at.cursor == KV_PIECE_AT_END;
     /* H6 */

@@ -1,5 +1,7 @@
 /* Applies a piece at the target, and takes the slots over with the final one. The size of a piece
  * bounds its work and memory, so neither the work limit nor the allowance refuses it. */
+#include "common/math/min_max.h"
+#include "common/reached.h"
 #include "proto/bytes.h"
 #include "server/machine/commands/shards/move.h"
 #include "server/machine/commands/shards/piece.h"
@@ -11,6 +13,14 @@
 
 #include <inttypes.h>
 
+/* These change only with a version of the machine. */
+enum {
+    PASSES_VERSION = 12,
+    /* The tolerance doubles, so that a move ends even between clocks of different rates. */
+    PASSES_PER_DOUBLING = 2,
+    DOUBLINGS_MAX = 32,
+};
+
 struct writer {
     struct kv_store *store;
     const Kv__MoveId *id;
@@ -19,6 +29,8 @@ struct writer {
     struct kv_slice rest; /* of the items */
     uint64_t n_items;
     int64_t shift_ms;   /* from the source's time to this shard's */
+    int64_t late_ms;    /* the tolerance for the shifts of the first pass */
+    bool has_times;     /* an item has needed the shift */
     uint64_t n_partial; /* as in struct kv_moves */
 };
 
@@ -31,13 +43,14 @@ static bool take(struct writer *writer, struct kv_piece_item *ret_item)
 }
 
 /* Keeps 0, which means never. */
-static int64_t shift(const struct writer *writer, int64_t time_ms)
+static int64_t shift(struct writer *writer, int64_t time_ms)
 {
     int64_t shifted_ms;
 
     if (time_ms == 0) {
         return 0;
     }
+    writer->has_times = true;
     if (__builtin_add_overflow(time_ms, writer->shift_ms, &shifted_ms)) {
         return INT64_MAX;
     }
@@ -254,6 +267,57 @@ static void take_over(struct kv_machine *machine)
     kv_move_close(store, KV__MOVE_OUTCOME__MOVE_TAKEN);
 }
 
+/* Notes the piece's shift. False: the piece may have travelled long, as the next one will show. */
+static bool note_shift(const struct writer *writer)
+{
+    struct kv_moves *moves = writer->store->moves;
+    const bool is_usual =
+        moves->has_max_shift && writer->shift_ms - writer->late_ms <= moves->max_shift_ms;
+
+    if (writer->has_times && (!moves->has_max_shift || writer->shift_ms > moves->max_shift_ms)) {
+        moves->has_max_shift = true;
+        moves->max_shift_ms = writer->shift_ms;
+    }
+    return is_usual || !writer->has_times;
+}
+
+/* The shift falls while this shard's time stands still, and the earlier times are late by as much.
+ * At the end of such a pass, this begins another one and returns true. */
+static bool passes_again(const struct writer *writer)
+{
+    struct kv_moves *moves = writer->store->moves;
+    uint8_t bytes[KV_PIECE_FIXED_BYTES_MAX];
+    struct kv_piece_position at;
+    int64_t late_ms;
+
+    if (!moves->has_max_shift || !kv_piece_get_position(kv_buf_slice(&moves->position), &at) ||
+        at.cursor != KV_PIECE_AT_END) {
+        return false;
+    }
+    late_ms = writer->late_ms << kv_min_u64(at.pass / PASSES_PER_DOUBLING, DOUBLINGS_MAX);
+    if (moves->max_shift_ms <= writer->shift_ms + late_ms) {
+        return false;
+    }
+    KV_REACHED("move-passes-again");
+    at.pass++;
+    at.cursor = KV_PIECE_BEFORE_KEY;
+    at.key = at.name = kv_slice_of(NULL, 0);
+    kv_moves_set_cursor(&moves->position,
+                        kv_slice_of(bytes, (size_t)(kv_piece_put_position(bytes, &at) - bytes)));
+    moves->has_max_shift = false;
+    return true;
+}
+
+/* Stores the position after a piece. Returns whether the times of all copied keys are right. */
+static bool advance(const struct writer *writer)
+{
+    struct kv_moves *moves = writer->store->moves;
+
+    moves->n_partial = writer->n_partial;
+    kv_moves_set_cursor(&moves->position, kv_slice_of_proto(writer->piece->next_position));
+    return writer->head.version < PASSES_VERSION || (note_shift(writer) && !passes_again(writer));
+}
+
 static int
 check_piece(struct kv_machine *machine, struct writer *writer, struct kv_error *ret_error)
 {
@@ -283,8 +347,11 @@ write_piece(struct kv_machine *machine, const Kv__MoveWrite *command, struct kv_
     const Kv__MovePiece *piece = command->piece;
     struct kv_store *store = &machine->store;
     const uint64_t evictions = store->cache.evictions;
-    struct writer writer = {
-        .store = store, .id = command->id, .piece = piece, .n_partial = store->moves->n_partial};
+    struct writer writer = {.store = store,
+                            .id = command->id,
+                            .piece = piece,
+                            .late_ms = machine->move_late_ms,
+                            .n_partial = store->moves->n_partial};
     int status = check_piece(machine, &writer, &refusal->error);
 
     if (status != 0) {
@@ -303,11 +370,8 @@ write_piece(struct kv_machine *machine, const Kv__MoveWrite *command, struct kv_
         status = apply(machine, &writer, refusal);
     }
     /* Watches need the events of evicted keys, so the next final piece then takes over. */
-    if (status == 0 && piece->is_final && store->cache.evictions == evictions) {
+    if (status == 0 && advance(&writer) && piece->is_final && store->cache.evictions == evictions) {
         take_over(machine);
-    } else if (status == 0) {
-        store->moves->n_partial = writer.n_partial;
-        kv_moves_set_cursor(&store->moves->position, kv_slice_of_proto(piece->next_position));
     }
     return status;
 }

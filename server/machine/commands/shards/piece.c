@@ -5,7 +5,7 @@
 
 /* Of an item's first byte. */
 enum { TYPE = 0x0f, IS_ELEMENT = 0x10, IS_LARGE = 0x20, CONTINUES = 0x40, BY_REDIS = 0x80 };
-enum { CHECKSUM_AT = KV_PIECE_HEAD_BYTES - 8, NUMBERS = 5 };
+enum { CHECKSUM_AT = KV_PIECE_HEAD_BYTES - 8, NUMBERS = 5, CURSORS = KV_PIECE_AT_END + 1 };
 
 /* Positions and items have the same shape. */
 static uint8_t *
@@ -35,7 +35,7 @@ uint8_t *kv_piece_put_position(uint8_t *to, const struct kv_piece_position *posi
                                 position->records,
                                 position->elements,
                                 position->skip,
-                                position->cursor};
+                                position->cursor + CURSORS * position->pass};
 
     return put_fields(to, numbers, position->key, position->name);
 }
@@ -44,14 +44,16 @@ bool kv_piece_get_position(struct kv_slice bytes, struct kv_piece_position *ret_
 {
     uint64_t numbers[NUMBERS];
 
-    if (!take_numbers(&bytes, numbers) || numbers[0] > INT64_MAX || numbers[4] > KV_PIECE_AT_END) {
+    if (!take_numbers(&bytes, numbers) || numbers[0] > INT64_MAX || numbers[4] > UINT16_MAX) {
         return false;
     }
-    *ret_position = (struct kv_piece_position){.revision = (int64_t)numbers[0],
-                                               .records = numbers[1],
-                                               .elements = numbers[2],
-                                               .skip = numbers[3],
-                                               .cursor = (enum kv_piece_cursor)numbers[4]};
+    *ret_position =
+        (struct kv_piece_position){.revision = (int64_t)numbers[0],
+                                   .records = numbers[1],
+                                   .elements = numbers[2],
+                                   .skip = numbers[3],
+                                   .cursor = (enum kv_piece_cursor)(numbers[4] % CURSORS),
+                                   .pass = numbers[4] / CURSORS};
     return kv_sized_take(&bytes, KV_LONG_KEY_BYTES_MAX, &ret_position->key) &&
            kv_sized_take(&bytes, KV_PIECE_NAME_BYTES, &ret_position->name) && bytes.size == 0;
 }

@@ -1,6 +1,6 @@
 /* The bytes of a MovePiece (docs/internals/shards/moves.md). Pure.
  *
- *   position  revision, records, elements, skip, cursor; key, name. Empty before the first piece
+ *   position  revision, records, elements, skip, cursor + 3 * pass; key, name. Empty at first
  *   content   the head as u64 each, a checksum, then items
  *   item      type, create revision, version, expiry, fields' deadline, flags; name, value
  *
@@ -37,6 +37,9 @@ struct kv_piece_position {
     enum kv_piece_cursor { KV_PIECE_BEFORE_KEY, KV_PIECE_WITHIN_KEY, KV_PIECE_AT_END } cursor;
     struct kv_slice key, name;
     uint64_t skip;
+    /* Above 0, from version 12 on: the target has all keys, and the cursor passes over them again
+     * to correct their times. */
+    uint64_t pass;
 };
 
 /* The source when it made the piece. */

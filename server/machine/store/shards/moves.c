@@ -1,5 +1,5 @@
 /* The packed form is a list of parts, each with a varint for its size. The first part holds all
- * numbers, also as varints. */
+ * numbers, also as varints. The greatest shift follows them, if there is one. */
 #include "server/machine/store/shards/moves.h"
 
 #include "common/assert.h"
@@ -21,7 +21,7 @@ enum number {
 
 struct parts {
     struct kv_slice all[PARTS];
-    uint8_t numbers[N_NUMBERS * KV_VARINT_BYTES_MAX];
+    uint8_t numbers[(N_NUMBERS + 1) * KV_VARINT_BYTES_MAX];
 };
 
 struct kv_moves *kv_moves_of(struct kv_store *store)
@@ -65,6 +65,9 @@ static void take_apart(const struct kv_moves *moves, struct parts *ret_parts)
     for (size_t i = 0; i <= KV_SHARDS_MAX; i++) {
         p = kv_varint_put(p, moves->records[i].number);
         p = kv_varint_put(p, (uint64_t)moves->records[i].outcome);
+    }
+    if (moves->has_max_shift) {
+        p = kv_varint_put(p, (uint64_t)moves->max_shift_ms);
     }
     ret_parts->all[NUMBERS] = kv_slice_of(ret_parts->numbers, (size_t)(p - ret_parts->numbers));
     ret_parts->all[SLOTS] = kv_slice_of(moves->slots.bits, KV_SLOTS / 8);
@@ -111,7 +114,7 @@ int kv_moves_pack(const struct kv_moves *moves, struct kv_buf *ret_packed)
 
 static bool unpack_numbers(struct kv_moves *moves, struct kv_slice rest)
 {
-    uint64_t numbers[N_NUMBERS];
+    uint64_t numbers[N_NUMBERS], shift_ms = 0;
 
     for (size_t i = 0; i < N_NUMBERS; i++) {
         if (!kv_varint_take(&rest, &numbers[i]) || numbers[i] > KV_MOVES_NUMBER_MAX) {
@@ -130,6 +133,11 @@ static bool unpack_numbers(struct kv_moves *moves, struct kv_slice rest)
     moves->peer = (uint32_t)numbers[PEER];
     moves->number = numbers[NUMBER];
     moves->n_partial = numbers[PARTIAL];
+    moves->has_max_shift = rest.size > 0;
+    if (moves->has_max_shift && !kv_varint_take(&rest, &shift_ms)) {
+        return false;
+    }
+    moves->max_shift_ms = (int64_t)shift_ms;
     return rest.size == 0 && numbers[STAGE] <= KV_MOVE_RECEIVING && numbers[PEER] <= KV_SHARDS_MAX;
 }
 

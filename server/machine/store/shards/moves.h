@@ -12,6 +12,7 @@ enum {
     KV_HIDDEN_SWEPT_KEYS = 256,             /* that an entry deletes: about as many as it expires */
     KV_HIDDEN_LOOKS_PER_KEY = 16,           /* of the sweep, for each of these */
     KV_HIDDEN_MERGES_PER_KEY = 4,           /* of deadlines, likewise */
+    KV_MOVE_LATE_MS = 500,                  /* by which the deadlines of a piece may be late */
     KV_MOVES_CURSOR_BYTES_MAX = UINT16_MAX, /* holds the longest key and some more */
 };
 /* Of moves and of revisions in a piece: counting on from here does not overflow. */
@@ -24,6 +25,12 @@ struct kv_move_record {
     Kv__MoveOutcome outcome;
 };
 
+/* The mover's last MovePace. It decides no write's result, so snapshots and the hash lack it. */
+struct kv_move_pace {
+    uint64_t lag, write_rate;
+    int64_t until_ms; /* cluster time */
+};
+
 struct kv_moves {
     /* The open move (H1). */
     enum kv_move_stage stage;
@@ -32,6 +39,10 @@ struct kv_moves {
     struct kv_slot_set slots;
     struct kv_buf position; /* on the target */
     uint64_t n_partial;     /* incoming collections that no command may see yet */
+    /* On the target: the most that a piece of this pass has added to a time of the source. */
+    bool has_max_shift;
+    int64_t max_shift_ms;
+    struct kv_move_pace pace; /* on the source */
 
     /* By source. At 0 is the newest move that this shard has ended as the source. */
     struct kv_move_record records[KV_SHARDS_MAX + 1];

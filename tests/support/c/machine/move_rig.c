@@ -121,9 +121,14 @@ static void assert_replicated(uint32_t shard)
 void move_rig_pass_time(int64_t ms)
 {
     world.passed_ms += ms;
+    move_rig_stall(0, ms);
+}
+
+void move_rig_stall(uint32_t stalled, int64_t ms)
+{
     for (uint32_t shard = 1; shard <= MOVE_RIG_SHARDS; shard++) {
-        machine_rig_pass_time(&world.shards[shard], ms);
-        machine_rig_pass_time(&world.replicas[shard], ms);
+        machine_rig_pass_time(&world.shards[shard], shard == stalled ? 0 : ms);
+        machine_rig_pass_time(&world.replicas[shard], shard == stalled ? 0 : ms);
         assert_replicated(shard);
     }
 }
@@ -381,7 +386,8 @@ Kv__MovePiece *move_rig_copy(struct move_rig_move move)
 void move_rig_finish(struct move_rig_move move)
 {
     ok(move_rig_step(move, KV__MOVE_STEP__STEP_FENCE, 0));
-    while (!move_rig_copy(move)->is_final) {
+    while (kv_moves_stage(&world.shards[move.id.target].machine->store) == KV_MOVE_RECEIVING) {
+        move_rig_copy(move);
     }
     move_rig_compare(move, world.shards[move.id.source].machine);
     ok(move_rig_step(move, KV__MOVE_STEP__STEP_END, KV__MOVE_OUTCOME__MOVE_TAKEN));
@@ -443,7 +449,8 @@ static void compare_key(struct kv_store *source,
 
 void move_rig_compare(struct move_rig_move move, struct kv_machine *source)
 {
-    const int64_t apart_ms = ((int64_t)move.id.target - move.id.source) * CLOCKS_APART_MS;
+    const int64_t apart_ms =
+        world.shards[move.id.target].cluster_time_ms - world.shards[move.id.source].cluster_time_ms;
     const struct kv_slot_set slots = slots_of(move.tags);
     struct kv_machine *target = world.shards[move.id.target].machine;
     uint64_t n = 0;

@@ -22,6 +22,8 @@ struct machine_rig *move_rig_shard(uint32_t shard);
 void move_rig_reload(uint32_t shard);
 /* Gives each shard an empty entry. */
 void move_rig_pass_time(int64_t ms);
+/* The same, but the time of this shard stands still. */
+void move_rig_stall(uint32_t stalled, int64_t ms);
 
 /* Replies live until move_rig_close(). */
 Kv__Reply *move_rig_ask(uint32_t shard, Kv__Request *request);

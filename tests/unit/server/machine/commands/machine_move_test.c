@@ -18,7 +18,7 @@
     move_rig_step(move, KV__MOVE_STEP__STEP_END, KV__MOVE_OUTCOME__MOVE_##outcome)
 
 /* With this seed, a chunk of the history of shard 2 is long enough for a series. */
-enum { SEED = 5, PIECE_RECORDS = 8 };
+enum { SEED = 5, PIECE_RECORDS = 8, HOUR_MS = 3600000 };
 
 static struct kv_arena arena;
 
@@ -383,6 +383,63 @@ static void a_repair_ends_the_move_on_both_shards(void **state)
     }
 }
 
+static struct move_rig_move start_with_times(void)
+{
+    put_keys('a', 3 * PIECE_RECORDS);
+    EXPECT(OK, move_rig_ask(1, call_hash_set_ttl(&arena, "a", 0, 3 * PIECE_RECORDS, HOUR_MS)));
+    EXPECT(OK, move_rig_ask(1, call_expire(&arena, "k{a}7", HOUR_MS)));
+    EXPECT(OK, SEND(1, "limiter_acquire { key: 'l{a}' rate: 1 period_ms: %d burst: 1 }", HOUR_MS));
+    return move_rig_start(1, 2, "a");
+}
+
+/* The rig compares each time to the millisecond. */
+static void deadlines_outlast_a_target_that_was_down(void **state)
+{
+    const struct move_rig_move move = start_with_times();
+
+    (void)state;
+    move_rig_copy(move);
+    move_rig_stall(2, 20000);
+    move_rig_reload(2);
+    catch_up(move);
+    /* The second pass has not reached this key. */
+    EXPECT(OK, SEND(1, "put { key: 'z{a}' value: 'v' }"));
+    assert_false(move_rig_copy(move)->caught_up);
+    catch_up(move);
+    EXPECT(OK, STEP(move, FENCE));
+    move_rig_stall(2, 20000);
+    move_rig_finish(move);
+}
+
+static void a_final_piece_that_was_long_on_its_way_takes_nothing_over(void **state)
+{
+    const struct move_rig_move move = start_with_times();
+    Kv__MovePiece *piece;
+
+    (void)state;
+    catch_up(move);
+    EXPECT(OK, move_rig_ask(1, call_expire(&arena, "k{a}1", HOUR_MS)));
+    EXPECT(OK, STEP(move, FENCE));
+    piece = move_rig_read(move, NULL)->move_read;
+    assert_true(piece->is_final);
+    move_rig_stall(3, 20000);
+    assert_int_equal(move_rig_write(move, piece)->move_write->outcome, KV__MOVE_OUTCOME__MOVE_OPEN);
+    move_rig_finish(move);
+}
+
+static void a_move_ends_although_the_clocks_part(void **state)
+{
+    const struct move_rig_move move = start_with_times();
+
+    (void)state;
+    EXPECT(OK, STEP(move, FENCE));
+    for (int n = 0; SEND(2, "shard_get { }")->shard_get->move; n++) {
+        assert_in_range(n, 0, 100);
+        move_rig_copy(move);
+        move_rig_stall(2, 400);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -403,6 +460,9 @@ int main(void)
         TEST(the_longest_key_moves_with_the_longest_members),
         TEST(a_restore_halts_in_the_gap),
         TEST(a_repair_ends_the_move_on_both_shards),
+        TEST(deadlines_outlast_a_target_that_was_down),
+        TEST(a_final_piece_that_was_long_on_its_way_takes_nothing_over),
+        TEST(a_move_ends_although_the_clocks_part),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
