@@ -5,6 +5,7 @@
 #include "common/format.h"
 #include "server/backups/folder.h"
 
+#include <inttypes.h>
 #include <kv/lock.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,6 +18,7 @@ enum {
     /* The mover and the controller ask again by themselves. */
     STATE_DEADLINE_MS = 1000,
     STEP_DEADLINE_MS = 3000,
+    PROGRESS_MS = 2000,
     NS_PER_MS = 1000000,
 };
 
@@ -318,11 +320,36 @@ static void driver_deinit(struct driver *driver)
     }
 }
 
+static void note_progress(struct kvctl_shards *shards,
+                          const struct kv_mover_options *options,
+                          const struct kv_mover_progress *progress)
+{
+    char slowing[128] = "";
+
+    if (progress->write_rate != 0) {
+        kv_format(slowing,
+                  sizeof slowing,
+                  "; to catch up, each node slows the writers of these slots to %" PRIu64
+                  " elements a second",
+                  progress->write_rate);
+    }
+    kvctl_shards_note(shards,
+                      "moving %" PRIu64 " keys from shard %u to shard %u: %" PRIu64
+                      " records sent, lag %" PRIu64 " changes%s",
+                      progress->keys,
+                      options->source,
+                      options->target,
+                      progress->records,
+                      progress->lag,
+                      slowing);
+}
+
 int kvctl_shards_drive(struct kvctl_shards *shards,
                        const struct kv_mover_options *options,
                        struct kv_mover_progress *ret_progress)
 {
     struct driver driver = {.shards = shards};
+    int64_t noted_ms = kvctl_now_ms();
     struct kv_shard_ask ask;
 
     *ret_progress = (struct kv_mover_progress){.is_over = false};
@@ -330,11 +357,18 @@ int kvctl_shards_drive(struct kvctl_shards *shards,
         return kv_error_set(&shards->error, KV_NO_MEMORY, "out of memory");
     }
     do {
+        const bool had_slowed = ret_progress->has_slowed;
+
         while (kv_mover_next(driver.mover, uv_hrtime(), &ask)) {
             send_ask(&driver, &ask);
         }
         *ret_progress = *kv_mover_progress(driver.mover);
         shards->error = ret_progress->error;
+        if (ret_progress->has_slowed != had_slowed ||
+            (ret_progress->records > 0 && kvctl_now_ms() - noted_ms >= PROGRESS_MS)) {
+            note_progress(shards, options, ret_progress);
+            noted_ms = kvctl_now_ms();
+        }
     } while (!ret_progress->is_over && turn(shards, kv_mover_wake_ns(driver.mover)) == 0);
     driver_deinit(&driver);
     return shards->error.status;

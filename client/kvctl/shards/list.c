@@ -92,7 +92,22 @@ write_state(struct kvctl_out *out, const Kv__ShardState *state, const struct kv_
     kvctl_out_u64(out, "slots", self->move_slots);
     kvctl_out_u64(out, "keys", self->move_keys);
     kvctl_out_bool(out, "fenced", state->move->fenced);
+    if (state->move->pace) {
+        kvctl_out_u64(out, "lag", state->move->pace->lag);
+        kvctl_out_u64(out, "write_rate", state->move->pace->write_rate);
+    }
     kvctl_out_end(out);
+}
+
+static void note_pace(struct kvctl_shards *shards, const Kv__Move *move)
+{
+    if (move && move->pace) {
+        kvctl_shards_note(shards,
+                          "the move from shard %u has a lag of %" PRIu64 " changes%s",
+                          move->id->source,
+                          move->pace->lag,
+                          move->pace->write_rate ? ", and slows the writers of its slots" : "");
+    }
 }
 
 /* Compares what the user may read. */
@@ -142,6 +157,7 @@ static int print_shard(struct kvctl_shards *shards, struct kvctl_out *out, uint3
         write_state(out, shards->states.of[shard], &slots);
         if (out->format == KVCTL_TEXT) {
             print_line(shards->kvctl, shards->states.of[shard]->self, &slots);
+            note_pace(shards, shards->states.of[shard]->move);
         }
         print_differences(shards, out, shard);
     }

@@ -10,8 +10,9 @@
 enum {
     /* Ever smaller moves would fill a target until it refuses the writes of its clients. */
     FULL_TRIES_MAX = 3,
-    SETBACKS_MAX = 20, /* rounds in a row in which another mover was in the way */
-    DONE = 1,          /* the result of the last round */
+    FITTED_SLOTS_MIN = 64, /* each move passes over all keys of its source */
+    SETBACKS_MAX = 20,     /* rounds in a row in which another mover was in the way */
+    DONE = 1,              /* the result of the last round */
 };
 
 struct mission {
@@ -19,6 +20,7 @@ struct mission {
     struct kvctl_goal goal;
     bool has_weight[KV_SHARDS_MAX + 1]; /* given; any other listed shard has the weight 1 */
     struct kvctl_layout layout;
+    bool has_room; /* for the whole plan, before its first move */
     unsigned n_moved_slots, n_full, n_setbacks;
 };
 
@@ -59,6 +61,8 @@ static void print_move(struct kvctl *kvctl,
             kvctl_out_number(&out, "pause_ms", "%.1f", pause_ms);
             kvctl_out_prose(&out, ", pause %.1f ms", pause_ms);
         }
+        kvctl_out_u64(&out, "max_lag", progress->max_lag);
+        kvctl_out_bool(&out, "slowed_writers", progress->has_slowed);
         kvctl_out_prose(&out, "\n");
     } else {
         kvctl_out_u64(&out, "bytes", move->bytes);
@@ -215,6 +219,37 @@ static int survey(struct mission *mission)
                : kvctl_shards_refuse(shards, "one shard at least needs a weight above 0");
 }
 
+static int check_room(struct mission *mission)
+{
+    struct kvctl_shards *shards = mission->shards;
+
+    return kvctl_plan_check_room(&shards->states, &mission->layout, &mission->goal, &shards->error);
+}
+
+/* A cache that is larger than its target arrives in parts, and each evicts the earlier ones. */
+static void fit_move(const struct mission *mission, struct kvctl_move *move)
+{
+    struct kvctl_goal goal = mission->goal;
+
+    do {
+        goal.move_slots_max = kv_slot_set_count(&move->slots) / 2;
+    } while (goal.move_slots_max >= FITTED_SLOTS_MIN &&
+             !kvctl_move_fits(&mission->shards->states, move) &&
+             kvctl_plan_move(&mission->layout, &goal, move));
+}
+
+/* Redis clients send FUNCTION LOAD, CONFIG SET and ACL only to shards with slots. */
+static int prepare_target(struct kvctl_shards *shards, uint32_t target)
+{
+    int status;
+
+    if (target == KV_HOME_SHARD || kvctl_shards_has_slots(shards, target)) {
+        return 0;
+    }
+    status = kvctl_shards_copy_setup(shards, KV_HOME_SHARD, target);
+    return status ? status : kvctl_shards_copy_access(shards, KV_HOME_SHARD, target);
+}
+
 /* Returns 0 if another round is to follow, DONE, or a status. */
 static int run_round(struct mission *mission)
 {
@@ -240,9 +275,12 @@ static int run_round(struct mission *mission)
     if (mission->n_moved_slots > 2 * KV_SLOTS) {
         return kvctl_shards_refuse(shards, "another kvctl moves the slots back: run one at a time");
     }
-    if (!kvctl_shards_has_slots(shards, move.target)) {
-        status = kvctl_shards_copy_access(shards, KV_HOME_SHARD, move.target);
+    if (!mission->has_room && check_room(mission) != 0) {
+        return KV_NO_SPACE;
     }
+    mission->has_room = true;
+    fit_move(mission, &move);
+    status = prepare_target(shards, move.target);
     return status ? status : make_move(mission, &move, false);
 }
 
@@ -269,6 +307,9 @@ static int print_plan(struct mission *mission)
     const int status = read_layout(mission);
     struct kvctl_move move;
 
+    if (status == 0 && check_room(mission) != 0) {
+        kvctl_shards_note(mission->shards, "warning: %s", mission->shards->error.message);
+    }
     while (status == 0 && kvctl_plan_move(&mission->layout, &mission->goal, &move)) {
         print_move(mission->shards->kvctl, &move, NULL, 0);
         kvctl_layout_apply(&mission->layout, &move);

@@ -56,6 +56,17 @@ bool kvctl_plan_move(const struct kvctl_layout *layout,
                      struct kvctl_move *ret_move);
 void kvctl_layout_apply(struct kvctl_layout *layout, const struct kvctl_move *move);
 
+/* --- plan_room.c --- */
+/* These need states with counts. A shard without `space` has room for anything. */
+struct kvctl_states;
+/* Checks all moves to the goal. The keys of a cache need no room. KV_NO_SPACE. */
+int kvctl_plan_check_room(const struct kvctl_states *states,
+                          const struct kvctl_layout *layout,
+                          const struct kvctl_goal *goal,
+                          struct kv_error *ret_error) KV_MUST_CHECK;
+/* Tells whether one move fits. Its target evicts none of its keys before the takeover. */
+bool kvctl_move_fits(const struct kvctl_states *states, const struct kvctl_move *move);
+
 /* --- plan_repair.c --- */
 /* Each state has all slots, and an id in its move. NULL: the shard is lost, or does not exist. */
 struct kvctl_states {

@@ -158,9 +158,12 @@ def test_a_shell_knows_the_shard_that_it_has_added(tmp_path):
 def test_a_full_target_stops_the_rebalance(tmp_path):
     with Shards(tmp_path, serving=1) as shards:
         fill(shards)
-        ok(shards, "--shard=2", "config", "set", "data-limit", 1)
+        # The plan passes its check as a cache, which the target does not evict.
+        shards.move([0], 2)
+        ok(shards, "--shard=1", "config", "set", "cache-prefix", "key")
+        ok(shards, "--shard=2", "config", "set", "data-limit", 200)
         said = fails(3, shards, "shard", "rebalance")
-        assert "trying 4096 slots" in said and "shard 2 is full: raise its data-limit" in said
+        assert "trying" in said and "shard 2 is full: raise its data-limit" in said
         assert column(shards, "move") == [None, None]
         assert content(shards) == KEYS
 
