@@ -343,6 +343,9 @@ static bool check_channels(struct kv_redis_call *call, const struct kv_redis_map
 {
     const struct kv_route route = route_of_channels(call, map->homes);
 
+    if (map->shares_messages && !kv_redis_is_variant(call, KV_REDIS_SHARDED)) {
+        return true;
+    }
     if (could_get_lost(call->client, &route)) {
         kv_redis_write_error(call->out,
                              "ERR ioredis cannot follow this subscription to the shard of slot %u: "

@@ -13,6 +13,7 @@ struct kv_redis_map {
     const void *table; /* NULL: the cluster has no shards, and the other fields are zero */
     uint32_t number;   /* of this shard; 0: it has none */
     bool needs_repair;
+    bool shares_messages; /* plain pub/sub spans the shards */
     const struct kv_homes *homes;
     const uint8_t *states; /* of KV_ALL_SLOTS */
     const uint8_t *owners; /* of KV_SLOTS; 0: unknown */

@@ -331,6 +331,7 @@ void kv_node_close(struct kv_node *node)
     }
     kv_node_greet_close(node);
     kv_counts_deinit(node);
+    kv_pubsub_deinit(node);
     kv_heaps_deinit(&node->subscriptions.heaps);
     kv_watches_deinit(&node->watches);
     kv_topic_groups_deinit(&node->topics);
@@ -487,6 +488,9 @@ static void serve_from_state(struct kv_node *node)
         kv_node_spent(node, "streams");
     }
     kv_subscriptions_turn(node);
+    if (node->shards.table || node->pubsub.feeds) {
+        kv_pubsub_turn(node);
+    }
     kv_counts_turn(node);
     kv_node_progress_turn(node);
     kv_node_shards_turn(node);
@@ -513,7 +517,7 @@ static void lead(struct kv_node *node)
     kv_counts_lead(node);
 }
 
-static bool is_serving(const struct kv_node *node)
+bool kv_node_is_serving(const struct kv_node *node)
 {
     const struct kv_replica_status *status = &node->replica_status;
     /* A new cluster gets its settings with its first version. A leader that knows only version 1
@@ -535,7 +539,7 @@ static bool is_serving(const struct kv_node *node)
 
 static void note_caught_up(struct kv_node *node)
 {
-    if (!node->has_caught_up && is_serving(node)) {
+    if (!node->has_caught_up && kv_node_is_serving(node)) {
         node->has_caught_up = true;
         node->options.ops->changed(node->options.arg);
     }
@@ -626,7 +630,7 @@ static void fill_replica_status(struct kv_node *node, struct kv_node_status *ret
              "%s",
              kv_node_client_address(node, status->leader_id));
     snprintf(ret_status->role, sizeof ret_status->role, "%s", role_name(status->role));
-    ret_status->serving = is_serving(node);
+    ret_status->serving = kv_node_is_serving(node);
     ret_status->has_caught_up = node->has_caught_up;
     ret_status->allowance_bytes = kv_allowance_bytes(kv_machine_settings_of(node->machine));
     snprintf(ret_status->state,

@@ -49,6 +49,10 @@ bool kv_node_needs_index(const struct kv_node *node, const struct kv_op *op)
     if (request->command_case == KV__REQUEST__COMMAND_LOGIN) {
         return status->leader_id != 0 && node->unfit_index == 0;
     }
+    /* A new feed must not begin with messages that this node has yet to apply. */
+    if (request->command_case == KV__REQUEST__COMMAND_LINK_READ) {
+        return request->link_read->revision == 0;
+    }
     /* These read the state, so they must not meet a paused command. */
     if (request->command_case == KV__REQUEST__COMMAND_SHARD_REPORT ||
         request->command_case == KV__REQUEST__COMMAND_LINK_REPORT) {

@@ -231,6 +231,9 @@ KV_APART void kv_node_admin(struct kv_node *node, struct kv_op *op)
     case KV__REQUEST__COMMAND_UPGRADE_WITHOUT:
         kv_node_upgrade(node, op);
         return;
+    case KV__REQUEST__COMMAND_LINK_READ:
+        kv_backlog_read(node, op);
+        return;
     case KV__REQUEST__COMMAND_LOG_READ:
         kv_node_log_read(node, op);
         return;

@@ -11,6 +11,7 @@
 #include "server/node/questions/question.h"
 #include "server/node/shards/greet.h"
 #include "server/node/shards/link.h"
+#include "server/node/shards/pubsub/pubsub.h"
 #include "server/node/shards/shards.h"
 #include "server/node/subscriptions/channel.h"
 #include "server/node/subscriptions/subscription.h"
@@ -39,6 +40,8 @@ enum kv_op_state {
     KV_OP_SNAPSHOT,  /* waits until a snapshot is written */
     KV_OP_BACKUP,    /* a snapshot that is streamed, or waits until it is written */
     KV_OP_LOG_READ,  /* waits for entries that are read */
+    KV_OP_LINK_READ, /* waits for messages; its index is the time of its arrival */
+    KV_OP_RELAYED,   /* a PUBLISH on its way to another shard; also in a lane of the relay */
     KV_OP_QUESTION,  /* waits for the answers of peers */
     KV_OP_WAITING,   /* a pop that the machine makes wait: its tag there */
     /* A progress request is answered at the end of this turn, or held until the subscriptions of
@@ -366,6 +369,7 @@ struct kv_node {
     struct kv_node_reads reads;
     bool has_caught_up; /* as in struct kv_node_status */
     struct kv_node_shards shards;
+    struct kv_pubsub pubsub;
     struct kv_node_links links;
     struct kv_node_greeting greeting;
 };
@@ -793,6 +797,8 @@ void kv_node_note_trial(void *arg, const struct kv_trial_refusal *refusal);
 void kv_node_answer_trial(struct kv_node *node, struct kv_op *op);
 
 /* node_admin.c */
+/* Tells whether the node has a leader, and has applied nearly all that is committed. */
+bool kv_node_is_serving(const struct kv_node *node);
 void kv_node_admin(struct kv_node *node, struct kv_op *op);
 void kv_node_transfers_changed(struct kv_node *node);
 

@@ -144,6 +144,9 @@ KV_INLINE void kv_node_forget_places(struct kv_node *node, struct kv_op *op)
     if (op->state == KV_OP_WAITING) {
         (void)kv_machine_tag_waiter(node->machine, op->request->session, NULL);
     }
+    if (op->state == KV_OP_RELAYED) {
+        kv_relay_forget(node, op);
+    }
     if (op->state == KV_OP_QUESTION) {
         kv_node_forget_answers(op->question);
     }
@@ -393,6 +396,10 @@ static void give_up(struct kv_node *node, struct kv_op *op)
     case KV_OP_QUESTION:
         kv_node_end_question(node, op);
         return;
+    /* unreached: only the Redis port relays, see test_shard_pubsub */
+    case KV_OP_RELAYED:
+        kv_relay_give_up(node, op);
+        return;
     case KV_OP_TRANSFER:
         kv_node_fail(node, op, KV_DEADLINE, "nobody has taken over leadership in time");
         return;
@@ -435,6 +442,7 @@ static void give_up(struct kv_node *node, struct kv_op *op)
     case KV_OP_INDEXED:
     case KV_OP_LATER:
     case KV_OP_LOG_READ:
+    case KV_OP_LINK_READ:
     case KV_OP_NONE:
     case KV_OP_BEHIND:
     case KV_OP_NO_CREDIT:
@@ -450,7 +458,8 @@ static void give_up(struct kv_node *node, struct kv_op *op)
 /* A cancelled op wants no more than its final answer. */
 static void end_cancelled(struct kv_node *node, struct kv_op *op)
 {
-    if (op->state == KV_OP_PROPOSED || op->state == KV_OP_FORWARDED || op->state == KV_OP_WAITING) {
+    if (op->state == KV_OP_PROPOSED || op->state == KV_OP_FORWARDED || op->state == KV_OP_WAITING ||
+        op->state == KV_OP_RELAYED) {
         kv_node_fail(node, op, KV_DEADLINE, "canceled while under way; it may still be done");
     } else if (kv_command_is_stream(op->cls)) {
         Kv__StreamItem item = KV__STREAM_ITEM__INIT;

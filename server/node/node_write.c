@@ -525,6 +525,7 @@ static KV_INLINE bool run(struct kv_node *node,
     kv_node_end_command(node);
     node->slice.op = NULL;
     if (may_change_table) {
+        kv_pubsub_end_command(node, request);
         kv_node_shards_end_command(node);
     }
     return is_done;

@@ -1,5 +1,6 @@
 /* What the clients of redis of this process share: its lock, its clock, and what INFO tells. */
 #include "server/api/redis/resp_conn.h"
+#include "server/machine/commands/shards/slots.h"
 
 #include "common/fiber.h"
 #include "common/format.h"
@@ -64,6 +65,7 @@ static struct kv_redis_map hold_map(void *arg)
     return (struct kv_redis_map){.table = table,
                                  .number = table->number,
                                  .needs_repair = table->needs_repair,
+                                 .shares_messages = kv_slots_share_messages(table),
                                  .homes = &table->homes,
                                  .states = table->states,
                                  .owners = table->owners,

@@ -201,6 +201,9 @@ static bool is_in_order(const struct kv_pipeline *pipeline,
     if (pipeline->decoded.cls != KV_COMMAND_WRITE) {
         return pipeline->n_writes == 0;
     }
+    if (command->request.op.is_relayed && pipeline->n_writes > pipeline->n_with_terms) {
+        return false;
+    }
     return pipeline->n_reads == 0 && !(pipeline->blocks && pipeline->n_writes > 0);
 }
 
@@ -233,7 +236,7 @@ is_ready(struct kv_conn *conn, const struct kv_pipeline_command *command, int *r
         !take_permits(conn, command)) {
         return false;
     }
-    if (cls != KV_COMMAND_WRITE) {
+    if (cls != KV_COMMAND_WRITE || command->request.op.is_relayed) {
         return true;
     }
     *ret_status = kv_pipeline_prepare_session(conn, command->request.batch);
@@ -246,7 +249,8 @@ static int stamp(struct kv_conn *conn, struct kv_pipeline_command *command)
     struct kv_pipeline *pipeline = kv_pipeline_of(conn);
     Kv__SessionStamp *stamp;
 
-    if (pipeline->decoded.cls != KV_COMMAND_WRITE || !pipeline->session) {
+    if (pipeline->decoded.cls != KV_COMMAND_WRITE || !pipeline->session ||
+        command->request.op.is_relayed) {
         return 0;
     }
     stamp = kv_arena_alloc(&command->request.batch->arena, sizeof *stamp);
@@ -517,6 +521,9 @@ int kv_pipeline_ask(struct kv_conn *conn,
     if (status != 0) {
         return status;
     }
+    if (command->request.op.may_skip_log) {
+        kv_pipeline_choose_relay(conn, command);
+    }
     if ((decoded->cls == KV_COMMAND_WRITE ? pipeline->n_reads : pipeline->n_writes) > 0 &&
         decoded->status == 0 && !pipeline->blocks && pipeline->ops->may_group &&
         pipeline->ops->may_group(conn, command)) {
@@ -607,7 +614,8 @@ kv_pipeline_receive(struct kv_conn *conn, struct kv_net_answer *answer, struct k
         pipeline->session = NULL;
         pipeline->lacks_session = true;
     }
-    if (!kv_conn_is_open(conn)) {
+    if (!kv_conn_is_open(conn) ||
+        (answer->code == KV__CODE__MOVED && kv_pipeline_relay_moved(conn, command))) {
         return;
     }
     pipeline->was_held = command->request.op.was_held;

@@ -49,4 +49,10 @@ void kv_pipeline_renew_session(struct kv_conn *conn);
 /* Gives the session back if no write is unanswered. */
 void kv_pipeline_leave_session(struct kv_conn *conn);
 
+/* --- pipeline_relay.c --- */
+/* Marks a new PUBLISH if a link is to take it. */
+void kv_pipeline_choose_relay(struct kv_conn *conn, struct kv_pipeline_command *command);
+/* Relays a PUBLISH that got MOVED from the log. False: that answer stays. */
+bool kv_pipeline_relay_moved(struct kv_conn *conn, struct kv_pipeline_command *command);
+
 #endif

@@ -153,6 +153,10 @@ static bool awaits_takeover(struct kv_node *node, struct kv_op *op)
  * no write before its first entry. */
 KV_APART bool kv_node_screen_write(struct kv_node *node, struct kv_op *op)
 {
+    if (op->is_relayed && node->shards.table) {
+        kv_relay_submit(node, op);
+        return false;
+    }
     return !op->listener || !node->shards.table ||
            (admits_client(node, op) && !kv_node_hold_in_order(node, op) &&
             !awaits_takeover(node, op));
@@ -249,6 +253,10 @@ int kv_node_check_subscription(struct kv_node *node,
     const struct kv_shard_table *table = node->shards.table;
     int status = 0;
 
+    if (kv_slots_share_messages(table) &&
+        (sub->op->listens == KV_LISTENS_TO_CHANNEL || sub->op->listens == KV_LISTENS_TO_PATTERN)) {
+        return 0;
+    }
     if (minds_client(table, sub->op)) {
         const struct kv_route route = kv_need_slot(&table->homes, need);
 

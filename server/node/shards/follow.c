@@ -117,8 +117,11 @@ void kv_node_shards_status(const struct kv_node *node, struct kv_shard_status *r
     if (!table) {
         return;
     }
-    *ret_status = (struct kv_shard_status){
-        .mode = table->mode, .number = table->number, .held = node->shards.n_held};
+    *ret_status = (struct kv_shard_status){.mode = table->mode,
+                                           .number = table->number,
+                                           .held = node->shards.n_held,
+                                           .relayed = node->pubsub.n_relayed,
+                                           .feed_gaps = node->pubsub.n_gaps};
     if (!shards) {
         return;
     }

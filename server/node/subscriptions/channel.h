@@ -8,6 +8,7 @@
 #include "common/list.h"
 #include "common/names.h"
 #include "common/text/prefixes.h"
+#include "proto/shards/slot.h"
 #include "server/machine/events/messages.h"
 #include "server/machine/script/subscribed.h"
 #include "server/machine/state/changes.h"
@@ -98,6 +99,8 @@ void kv_receiver_send_one(struct kv_node *node,
                           struct kv_receiver *receiver,
                           const struct kv_push *push);
 void kv_receiver_lose(struct kv_node *node, struct kv_receiver *receiver, const char *why);
+/* Tells whether this turn has made half of the pushes that it may. */
+bool kv_receivers_are_crowded(const struct kv_node *node);
 /* Ends those that are lost. */
 void kv_receivers_turn(struct kv_node *node);
 /* NULL: nobody listens. */
@@ -125,6 +128,14 @@ bool kv_channel_ends_later(struct kv_node *node, struct kv_subscription *sub);
 void kv_channel_go_on(struct kv_node *node, struct kv_count_waiter *waiter);
 /* Gets each message that the machine has published. */
 void kv_channels_published(struct kv_node *node, const struct kv_topic_message *message);
+/* Tells whether this turn has time for a further message outside a command. */
+bool kv_channels_may_deliver(const struct kv_node *node);
+/* Delivers such a message. */
+void kv_channels_deliver(struct kv_node *node, const struct kv_topic_message *message);
+/* Loses the plain subscribers whose names can lie in the slots, or (NULL) in any. Returns their
+ * number. why: static. */
+size_t
+kv_channels_lose_slots(struct kv_node *node, const struct kv_slot_set *slots, const char *why);
 /* Delivers and answers a Publish without the log, if that is sound. False: nothing was done. */
 bool kv_channels_publish_direct(struct kv_node *node, struct kv_op *op);
 /* Counts the subscribers that a message would reach. Adds the steps of matching to *work. */

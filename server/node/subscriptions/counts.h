@@ -46,8 +46,8 @@ struct kv_counts {
 
 /* Notes that audience->n_counted has changed. */
 void kv_counts_change(struct kv_node *node, struct kv_audience *audience);
-/* Lets a subscriber wait for all changes so far. kv_channel_go_on() ends that. False: there is
- * nothing to wait for. */
+/* Lets a subscriber wait for all changes so far, and for new feeds of other shards.
+ * kv_channel_go_on() ends that. False: there is nothing to wait for. */
 bool kv_counts_await(struct kv_node *node, struct kv_count_waiter *waiter);
 void kv_counts_stop_waiting(struct kv_node *node, struct kv_count_waiter *waiter);
 /* Runs before queued writes are proposed or forwarded. Adds a report to them, if one is due. */

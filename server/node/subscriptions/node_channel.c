@@ -2,9 +2,11 @@
 #include "common/budget.h"
 #include "proto/bytes.h"
 #include "proto/keyspace.h"
+#include "proto/shards/route.h"
 #include "server/machine/commands/cluster/topic.h"
 #include "server/machine/commands/notices.h"
 #include "server/machine/store/glob.h"
+#include "server/machine/store/shards/table.h"
 #include "server/node/node_internal.h"
 
 #include <stdio.h>
@@ -197,6 +199,7 @@ void kv_channels_attach(struct kv_node *node)
         }
     }
     kv_tracking_flush(node);
+    kv_pubsub_attach(node);
 }
 
 /* ---------------------------------------------------------------- messages */
@@ -204,16 +207,34 @@ void kv_channels_attach(struct kv_node *node)
 void kv_channels_published(struct kv_node *node, const struct kv_topic_message *message)
 {
     struct kv_channels *channels = &node->channels;
+    const bool is_due = !node->pubsub.backlog || kv_pubsub_published(node, message);
 
     if (node->slice.op) {
         channels->is_current = true;
         channels->has_gap = channels->has_gap ||
                             kv_machine_floor_revision(node->machine) == message->position.revision;
     }
-    if (channels->n_subscribers > 0) {
+    if (channels->n_subscribers > 0 && is_due) {
         send_notices(node, message->position.number);
         deliver(node, message, NULL);
     }
+}
+
+bool kv_channels_may_deliver(const struct kv_node *node)
+{
+    return node->channels.n_visits < KV_CHANNEL_DIRECT_PUSHES_MAX &&
+           node->channels.direct_work < KV_GLOB_WORK_MAX;
+}
+
+void kv_channels_deliver(struct kv_node *node, const struct kv_topic_message *message)
+{
+    struct kv_channels *channels = &node->channels;
+
+    channels->match_work = 0;
+    deliver(node, message, NULL);
+    channels->direct_work += channels->match_work < KV_CHANNEL_MATCH_WORK_MAX
+                                 ? channels->match_work
+                                 : KV_CHANNEL_MATCH_WORK_MAX;
 }
 
 /* T13: no other node can have a subscriber, and no other subscription needs a revision. */
@@ -225,14 +246,12 @@ static bool may_skip_log(struct kv_node *node, const struct kv_op *op)
 
     if (!channels->is_current || kv_replica_members(node->replica)->n != 1 ||
         node->replica_status.role != KV_ROLE_LEADER || kv_node_is_paused(node) ||
-        op->request->session || op->listener->n_writes > 0 ||
-        channels->n_visits >= KV_CHANNEL_DIRECT_PUSHES_MAX ||
-        channels->direct_work >= KV_GLOB_WORK_MAX ||
+        op->request->session || op->listener->n_writes > 0 || !kv_channels_may_deliver(node) ||
         kv_machine_keeps_message(node->machine, command)) {
         return false;
     }
-    if (!command->sharded &&
-        (!channels->has_gap || kv_topic_is_followed(node, kv_slice_of_proto(command->topic)))) {
+    if (!command->sharded && (!channels->has_gap || node->pubsub.backlog ||
+                              kv_topic_is_followed(node, kv_slice_of_proto(command->topic)))) {
         return false;
     }
     return kv_machine_check_request(node->machine, op->request, &error) == 0 &&
@@ -248,23 +267,59 @@ bool kv_channels_publish_direct(struct kv_node *node, struct kv_op *op)
     if (!may_skip_log(node, op)) {
         return false;
     }
-    node->channels.match_work = 0;
     node->slice.op = op;
-    deliver(node,
-            &(struct kv_topic_message){.topic = kv_slice_of_proto(command->topic),
-                                       .payload = kv_slice_of_proto(command->payload),
-                                       .is_sharded = command->sharded},
-            NULL);
+    kv_channels_deliver(node,
+                        &(struct kv_topic_message){.topic = kv_slice_of_proto(command->topic),
+                                                   .payload = kv_slice_of_proto(command->payload),
+                                                   .is_sharded = command->sharded});
     node->slice.op = NULL;
-    /* The log bounds a turn by time, so long matches send the following messages there. */
-    node->channels.direct_work += node->channels.match_work < KV_CHANNEL_MATCH_WORK_MAX
-                                      ? node->channels.match_work
-                                      : KV_CHANNEL_MATCH_WORK_MAX;
     reply.revision = result.revision = kv_machine_revision(node->machine);
     reply.result_case = KV__REPLY__RESULT_PUBLISH;
     reply.publish = &result;
     kv_node_finish(node, op, &reply);
     return true;
+}
+
+/* ---------------------------------------------------------------- shards */
+
+static struct kv_need need_of(const struct kv_audience *audience)
+{
+    return kv_need_of_topic(audience->name.text, audience->name.scope == KV_LISTENS_TO_PATTERN);
+}
+
+static bool needs_feeds(const struct kv_audience *audience)
+{
+    const struct kv_slice start = need_of(audience).name;
+
+    return audience->name.scope != KV_LISTENS_TO_SHARD && !kv_channel_is_local(start) &&
+           !(audience->glob && kv_slice_equal(start, kv_slice_str("__key")));
+}
+
+static bool can_lie_in(const struct kv_audience *audience,
+                       const struct kv_homes *homes,
+                       const struct kv_slot_set *slots)
+{
+    const struct kv_need need = need_of(audience);
+    const struct kv_route route = kv_need_slot(homes, &need);
+
+    return needs_feeds(audience) &&
+           (!slots || route.kind != KV_ROUTE_SLOT || kv_slot_set_has(slots, route.slot));
+}
+
+size_t
+kv_channels_lose_slots(struct kv_node *node, const struct kv_slot_set *slots, const char *why)
+{
+    const struct kv_shard_table *table = node->shards.table;
+    size_t n = 0;
+
+    KV_DLIST_FOR_EACH (each, &node->channels.receivers, struct kv_receiver, link) {
+        if (table && each->common.begun && each->common.op->listens < KV_LISTENS_TO_SHARD &&
+            can_lie_in(subscriber_of(&each->common)->seat.audience, &table->homes, slots)) {
+            kv_receiver_lose(node, each, why);
+            n++;
+        }
+    }
+    return n;
 }
 
 /* ---------------------------------------------------------------- life */
@@ -370,6 +425,8 @@ static int begin(struct kv_node *node, struct kv_subscription *sub, struct kv_er
     node->channels.n_subscribers++;
     node->channels.n_keyspace += may_get_notices(audience);
     kv_channels_ask_machine(node);
+    node->pubsub.n_subscribers += needs_feeds(audience);
+    kv_feeds_follow(node);
     set_counted(node, subscriber, true);
     if (!kv_counts_await(node, &subscriber->waiter)) {
         confirm(node, subscriber);
@@ -387,6 +444,7 @@ static void free_subscriber(struct kv_node *node, struct kv_subscription *sub)
     kv_counts_stop_waiting(node, &subscriber->waiter);
     if (sub->begun) {
         channels->n_subscribers--;
+        node->pubsub.n_subscribers -= needs_feeds(audience);
         channels->n_keyspace -= may_get_notices(audience);
         kv_channels_ask_machine(node);
     }
@@ -404,10 +462,8 @@ static void free_subscriber(struct kv_node *node, struct kv_subscription *sub)
 
 static struct kv_need need(const struct kv_subscription *sub, Kv__KeyRange *range)
 {
-    const struct kv_name *name = &subscriber_of(sub)->seat.audience->name;
-
     (void)range;
-    return kv_need_of_topic(name->text, name->scope == KV_LISTENS_TO_PATTERN);
+    return need_of(subscriber_of(sub)->seat.audience);
 }
 
 static const struct kv_subscription_kind channel_kind = {

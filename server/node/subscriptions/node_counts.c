@@ -235,7 +235,7 @@ bool kv_counts_await(struct kv_node *node, struct kv_count_waiter *waiter)
 {
     struct kv_counts *counts = &node->channels.counts;
 
-    if (counts->n_applied == counts->n_changes) {
+    if (counts->n_applied == counts->n_changes && !kv_feeds_are_opening(node)) {
         return false;
     }
     waiter->change = counts->n_changes;
@@ -260,7 +260,8 @@ static void release_waiters(struct kv_node *node)
         struct kv_count_waiter *first =
             KV_DLIST_FIRST(&counts->waiters, struct kv_count_waiter, link);
 
-        if (first->change > counts->n_applied && now_ms(node) < first->due_ms) {
+        if ((first->change > counts->n_applied || kv_feeds_are_opening(node)) &&
+            now_ms(node) < first->due_ms) {
             return;
         }
         if (n == WAITERS_PER_TURN) {

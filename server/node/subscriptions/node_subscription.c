@@ -656,5 +656,5 @@ uint64_t kv_subscriptions_wake_ms(const struct kv_node *node)
     if (leader && subs->leaderless_ms != 0 && subs->leaderless_ms + leader->key < wake_ms) {
         wake_ms = subs->leaderless_ms + leader->key;
     }
-    return wake_ms;
+    return node->pubsub.wake_ms != 0 ? kv_min_u64(wake_ms, node->pubsub.wake_ms) : wake_ms;
 }

@@ -50,6 +50,11 @@ static uint64_t pushes_max(void)
            KV_PUSH_BYTES;
 }
 
+bool kv_receivers_are_crowded(const struct kv_node *node)
+{
+    return node->channels.n_visits >= pushes_max() / 2;
+}
+
 static struct kv_shared *pack(const struct kv_push *push)
 {
     struct kv_shared *item =

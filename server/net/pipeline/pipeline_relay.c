@@ -1,0 +1,58 @@
+/* Which PUBLISH a link takes to its shard (docs/internals/shards/pubsub.md). A connection has
+ * either relayed messages or other commands under way, which keeps its order. */
+#include "proto/bytes.h"
+#include "server/machine/commands/shards/slots.h"
+#include "server/net/pipeline/pipeline.h"
+
+#define RELAY_TERMS UINT64_MAX
+
+static bool may_relay(const struct kv_conn *conn, const Kv__Request *request)
+{
+    return kv_slots_share_messages(conn->thread->shards) &&
+           request->command_case == KV__REQUEST__COMMAND_PUBLISH &&
+           kv_message_is_plain(request->publish) &&
+           !kv_channel_is_local(kv_slice_of_proto(request->publish->topic));
+}
+
+static void set_relayed(struct kv_pipeline_command *command)
+{
+    command->request.op.is_relayed = true;
+    command->terms = RELAY_TERMS;
+}
+
+/* After a relayed message, one for this shard is relayed too, so that it need not wait. So is one
+ * for a leaving slot: after a cancelled move it could pass an earlier one that has met the fence.
+ */
+void kv_pipeline_choose_relay(struct kv_conn *conn, struct kv_pipeline_command *command)
+{
+    const struct kv_shard_table *table = conn->thread->shards;
+
+    if (!may_relay(conn, command->asked)) {
+        return;
+    }
+    const unsigned slot =
+        kv_slot_of(&table->homes, kv_slice_of_proto(command->asked->publish->topic));
+
+    if (table->states[slot] != KV__SLOT_STATE__SLOT_OWNED ||
+        kv_pipeline_of(conn)->n_with_terms > 0) {
+        set_relayed(command);
+    }
+}
+
+bool kv_pipeline_relay_moved(struct kv_conn *conn, struct kv_pipeline_command *command)
+{
+    struct kv_pipeline_command *next =
+        !command->request.op.is_relayed && may_relay(conn, command->asked)
+            ? kv_pipeline_command_new(command->request.batch)
+            : NULL;
+
+    if (next) {
+        next->request.owner = command->request.owner;
+        next->asked = command->asked;
+        next->asked->session = NULL;
+        next->sent_bytes = command->sent_bytes;
+        set_relayed(next);
+        kv_pipeline_follow_up(conn, command, next);
+    }
+    return next != NULL;
+}
