@@ -251,14 +251,14 @@ static bool greet_shards(struct kv_node *node, bool has_just_replayed)
 static bool has_replayed(struct kv_node *node)
 {
     struct kv_node_greeting *greeting = &node->greeting;
-    struct kv_replica_status status;
+    struct kv_replica_status *status = &node->replica_status;
 
-    kv_replica_status(node->replica, &status);
-    if (status.role == KV_ROLE_STARTING) {
+    kv_replica_status(node->replica, status);
+    if (status->role == KV_ROLE_STARTING) {
         return false;
     }
-    greeting->start_index = greeting->start_index ? greeting->start_index : status.last_index;
-    return status.applied_index >= kv_min_u64(greeting->start_index, status.last_index);
+    greeting->start_index = greeting->start_index ? greeting->start_index : status->last_index;
+    return status->applied_index >= kv_min_u64(greeting->start_index, status->last_index);
 }
 
 void kv_node_greet_turn(struct kv_node *node)
@@ -274,7 +274,7 @@ void kv_node_greet_turn(struct kv_node *node)
         greeting->has_replayed = has_replayed(node);
     }
     greeting->wake_ms = 0;
-    waits = has_links(node) && greet_shards(node, greeting->has_replayed && !had_replayed);
+    waits = kv_node_can_link(node) && greet_shards(node, greeting->has_replayed && !had_replayed);
     if (!greeting->has_started && greeting->has_replayed && !waits) {
         greeting->has_started = node->again = true;
     }

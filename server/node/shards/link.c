@@ -23,10 +23,12 @@ static void free_call(struct kv_node *node, struct kv_link_call *call)
     node->links.n_calls--;
 }
 
-/* Until its first entry, a restored cluster has the secrets of the original. */
-static bool has_links(const struct kv_node *node)
+/* Until its first entry, a restored cluster has the secrets of the original. The node knows of that
+ * entry once it has read its log. */
+bool kv_node_can_link(const struct kv_node *node)
 {
     return node->options.ops->link_call && !node->dead &&
+           node->replica_status.role != KV_ROLE_STARTING &&
            kv_shard_table_has_secret(node->shards.table) &&
            kv_machine_applied_index(node->machine) >= node->restored_index;
 }
@@ -43,7 +45,7 @@ int kv_node_link_call(struct kv_node *node,
     struct kv_link_call *call;
     int status;
 
-    if (!has_links(node)) {
+    if (!kv_node_can_link(node)) {
         return KV_CLOSED;
     }
     entry = kv_shard_table_find(table, shard);

@@ -53,6 +53,8 @@ struct kv_node_links {
     struct kv_dlist returned;
 };
 
+/* False: a call gets KV_CLOSED. */
+bool kv_node_can_link(const struct kv_node *node);
 /* Ends the calls that were returned. */
 void kv_node_links_turn(struct kv_node *node);
 
