@@ -1,7 +1,7 @@
 /* `shard report`: the rows of all members as one list. Clients have chosen the names in it. */
+#include "client/kvctl/shards/report.h"
 #include "client/kvctl/admin/members.h"
 #include "client/kvctl/cli/login.h"
-#include "client/kvctl/shards/shards.h"
 #include "client/lib/bytes.h"
 #include "common/format.h"
 
@@ -83,16 +83,21 @@ static void print_part(FILE *file, const char *title, struct kv_bytes text)
     }
 }
 
+static void print_text(FILE *file, const Kv__ShardRefusal *row)
+{
+    kvctl_print_line(file, "%s", reason_of(row).advice);
+    fprintf(file, "  count %" PRIu64, row->count);
+    print_part(file, ", user ", kv_bytes_str(row->user));
+    print_part(file, ", command ", kv_bytes_str(row->command));
+    print_part(file, ", such as ", kv_bytes_of_proto(row->example));
+    print_part(file, " and ", kv_bytes_of_proto(row->other));
+    fputc('\n', file);
+}
+
 static void print_row(struct kvctl_out *out, const Kv__ShardRefusal *row)
 {
     if (out->format != KVCTL_JSON) {
-        kvctl_print_line(out->file, "%s", reason_of(row).advice);
-        fprintf(out->file, "  count %" PRIu64, row->count);
-        print_part(out->file, ", user ", kv_bytes_str(row->user));
-        print_part(out->file, ", command ", kv_bytes_str(row->command));
-        print_part(out->file, ", such as ", kv_bytes_of_proto(row->example));
-        print_part(out->file, " and ", kv_bytes_of_proto(row->other));
-        fputc('\n', out->file);
+        print_text(out->file, row);
         return;
     }
     kvctl_out_begin(out, NULL);
@@ -206,6 +211,33 @@ static int ask_shards(struct kvctl_shards *shards, struct report *report)
     return ask_members(shards, &members, report);
 }
 
+static void report_deinit(struct report *report)
+{
+    for (size_t i = 0; i < report->n_replies; i++) {
+        kv_reply_free(report->replies[i]);
+    }
+}
+
+void kvctl_shards_warn_of_report(struct kvctl_shards *shards)
+{
+    struct report report = {.n_rows = 0};
+    struct kvctl_members members;
+
+    if (kvctl_find_members(shards->kvctl, &members) == KVCTL_OK) {
+        (void)ask_members(shards, &members, &report);
+    }
+    for (size_t i = 0; i < report.n_rows; i++) {
+        print_text(shards->kvctl->err, report.rows[i]);
+    }
+    if (report.n_rows > 0) {
+        kvctl_shards_note(
+            shards,
+            "warning: the trial has reported the above, and such requests can fail from now on. "
+            "`kvctl shard home` changes the home prefixes, and `kvctl shard off` ends the checks");
+    }
+    report_deinit(&report);
+}
+
 int kvctl_shard_report(struct kvctl_shards *shards)
 {
     struct kvctl *kvctl = shards->kvctl;
@@ -228,8 +260,6 @@ int kvctl_shard_report(struct kvctl_shards *shards)
                   : "no request is counted: the mode is on, not trial\n",
               kvctl->out);
     }
-    for (size_t i = 0; i < report.n_replies; i++) {
-        kv_reply_free(report.replies[i]);
-    }
+    report_deinit(&report);
     return code;
 }
