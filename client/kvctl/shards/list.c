@@ -124,10 +124,12 @@ static void print_differences(struct kvctl_shards *shards, struct kvctl_out *out
             kvctl_out_string(out, NULL, name);
         }
         if (result > 0 && out->format != KVCTL_JSON) {
-            kvctl_shards_note(shards,
-                              "shard %u differs from shard 1 in its %s: run `kvctl shard sync`",
-                              shard,
-                              name);
+            kvctl_shards_note(
+                shards,
+                "shard %u differs from shard 1 in its %s: `kvctl shard sync --dry-run` shows how. "
+                "Either shard may have missed a change: repeat it there with --shard N",
+                shard,
+                name);
         } else if (result < 0 && !kvctl_is_denied(result)) {
             kvctl_shards_note(shards, "cannot compare the %s: %s", name, shards->error.message);
         }

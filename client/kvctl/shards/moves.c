@@ -85,6 +85,17 @@ open_move_of(const struct kvctl_shards *shards, uint32_t shard, struct kvctl_mov
     return kv_slot_set_of(move->slots, &ret_move->slots);
 }
 
+/* `shard repair --from` is the source of its moves, under a number that no shard has. */
+static int check_source(struct kvctl_shards *shards, const struct kvctl_move *move)
+{
+    return shards->listed[move->source]
+               ? 0
+               : kvctl_shards_refuse(shards,
+                                     "shard %u takes slots from a backup: let `kvctl shard repair` "
+                                     "end, or run it again",
+                                     move->target);
+}
+
 /* ---------------------------------------------------------------- one round */
 
 /* Makes the next round try again, unless that has failed too often. */
@@ -262,7 +273,8 @@ static int run_round(struct mission *mission)
     }
     for (uint32_t n = 1; n <= KV_SHARDS_MAX; n++) {
         if (open_move_of(shards, n, &move)) {
-            return make_move(mission, &move, true);
+            status = check_source(shards, &move);
+            return status ? status : make_move(mission, &move, true);
         }
     }
     /* A controller may have ended a move between the reads of two states. */
@@ -477,7 +489,8 @@ int kvctl_shard_cancel(struct kvctl_shards *shards)
     for (uint32_t n = 1; n <= KV_SHARDS_MAX && status == 0; n++) {
         if (open_move_of(shards, n, &move)) {
             has_found = true;
-            status = cancel(shards, &move);
+            status = check_source(shards, &move);
+            status = status ? status : cancel(shards, &move);
         }
     }
     if (status == 0 && !has_found) {
