@@ -87,7 +87,7 @@ static inline struct kv_request *kv_request_next(const struct kv_request *reques
     return KV_DLIST_NEXT(request, struct kv_request, link);
 }
 
-enum kv_link_state {
+enum kv_link_phase {
     KV_LINK_IDLE,
     KV_LINK_CONNECTING,
     KV_LINK_GREETING, /* connected, and without an answer to the hello */
@@ -108,7 +108,7 @@ struct kv_link_login {
 
 struct kv_endpoint {
     char address[KV_CLIENT_ADDRESS_BYTES];
-    enum kv_link_state state;
+    enum kv_link_phase state;
     bool learned;    /* from a hint, or as a member; may be forgotten */
     bool is_spare;   /* a member that the program did not name: tried when the others are away */
     bool is_member;  /* the cluster has named the address, so it leads to no other shard */
