@@ -301,7 +301,6 @@ int kv_node_open(const struct kv_node_options *options,
     kv_machine_observe_scripts(
         node->machine, options->script_observer, node->replica_status.last_index);
     kv_node_shards_follow(node);
-    node->greeting.start_index = node->replica_status.last_index;
     *ret_node = node;
     return 0;
 }
@@ -748,7 +747,6 @@ void kv_node_status_get(struct kv_node *node, struct kv_node_status *ret_status)
     ret_status->topic_bytes = stats.topic_bytes;
     fill_channel_status(node, ret_status);
     kv_node_shards_status(node, &ret_status->shard);
-    ret_status->shard.broken_links = kv_node_count_broken_links(node);
     ret_status->unreclaimed_bytes = stats.unreclaimed_bytes;
     kv_node_memory_report(node, &ret_status->memory);
     ret_status->entries_proposed = node->entries_proposed;

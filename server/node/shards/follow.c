@@ -120,6 +120,7 @@ void kv_node_shards_status(const struct kv_node *node, struct kv_shard_status *r
     *ret_status = (struct kv_shard_status){.mode = table->mode,
                                            .number = table->number,
                                            .held = node->shards.n_held,
+                                           .broken_links = kv_node_count_broken_links(node),
                                            .relayed = node->pubsub.n_relayed,
                                            .feed_gaps = node->pubsub.n_gaps};
     if (!shards) {

@@ -92,6 +92,8 @@ def test_shards_grow_restart_and_end(make_cluster, nodes, options):
     assert [cluster.kvctl(*(options and ["--ca", ca]), "get", key) for key in keys] == keys
     listed = cluster.kvctl(*(options and ["--ca", ca]), "shard", "list", "--json")
     assert '"linked":true' in listed
+    unrouted = [word for word in redis if word != "-c"]
+    assert [run(*unrouted, "publish", key, "news").stdout for key in keys] == ["0\n"] * len(keys)
     counts = [int(run(*redis, "-p", cluster.port + 100 * n + 3, "dbsize").stdout) for n in range(3)]
     assert all(counts) and sum(counts) == len(keys)
     assert cluster.down("--purge").returncode == 0 and not cluster.directory.exists()

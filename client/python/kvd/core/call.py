@@ -30,7 +30,8 @@ REPEATABLE = OF_LEADER | frozenset(
     user_list role_list quota_list protect_list digest dump auth_report usage_report
     bits_get bit_count bit_find hll_count geo_get script_read script_exists library_list
     stream_len stream_range stream_info stream_dump group_pending revision_at
-    shard_get shard_set shard_report move_step move_read move_write""".split()
+    shard_get shard_set shard_report move_step move_read move_write link_read link_hello
+    link_report""".split()
 )
 WRITE_IF_WAITS = frozenset(["stream_read"])
 WRITE_IF_STORED = frozenset("sort set_combine zset_range zset_combine geo_search".split())

@@ -3,7 +3,7 @@
  * both; the topics 'R' and 'W' likewise. */
 #include "tests/support/c/machine/access_rig.h"
 
-enum level { KEYS, DATABASES, LOGIN, OPERATE, ROOT, NOTHING };
+enum level { KEYS, DATABASES, LOGIN, OPERATE, ROOT, LINK, NOTHING };
 enum { SAMPLES_MAX = 7, TEXT_BYTES = 1024 };
 
 struct row {
@@ -245,6 +245,10 @@ static struct row row_of(unsigned command)
         LEVEL(MOVE_WRITE,
               ROOT,
               "id { sharded_id: 1 source: 1 target: 2 number: 1 } piece { next_position: 'p' }");
+        LEVEL(LINK_PUBLISH, LINK, "");
+        LEVEL(LINK_READ, LINK, "");
+        LEVEL(LINK_HELLO, LINK, "");
+        LEVEL(LINK_REPORT, LOGIN, "");
         LEVEL(LOGIN, NOTHING, "");
         LEVEL(SESSION_PARK, NOTHING, "");
         LEVEL(CACHE_USE, NOTHING, "");
@@ -381,7 +385,9 @@ static void expect_row(struct users *users, const struct sample *sample, enum le
     const bool reads = strstr(fields, "'r'") || strstr(fields, "'b'") || strstr(fields, "'R'");
     const bool writes = strstr(fields, "'w'") || strstr(fields, "'b'") || strstr(fields, "'W'");
     const bool is_open = level == LOGIN || level == NOTHING;
-    const Kv__Code of_strangers = level == NOTHING ? KV__CODE__OK : KV__CODE__UNAUTHENTICATED;
+    const Kv__Code of_strangers = level == NOTHING ? KV__CODE__OK
+                                  : level == LINK  ? KV__CODE__PERMISSION
+                                                   : KV__CODE__UNAUTHENTICATED;
 
     if (level != KEYS && is_beside_get) {
         return; /* the get has its own need */
@@ -397,8 +403,9 @@ static void expect_row(struct users *users, const struct sample *sample, enum le
     expect(rig, sample, users->both, code_if(is_open || level == KEYS || level == DATABASES));
     expect(rig, sample, users->exact, code_if(is_open || level == KEYS));
     expect(rig, sample, users->operator, code_if(is_open || level == OPERATE));
-    expect(rig, sample, users->root, KV__CODE__OK);
-    expect(rig, sample, ADMIN, KV__CODE__OK);
+    expect(rig, sample, users->root, code_if(level != LINK));
+    expect(rig, sample, ADMIN, code_if(level != LINK));
+    expect(rig, sample, KV_IDENTITY_LINK, code_if(level == LINK));
     expect_each_name_to_count(users, sample);
 }
 

@@ -536,6 +536,40 @@ static void a_damaged_item_of_the_shard_is_refused(void **state)
     kv_buf_deinit(&buf);
 }
 
+static void the_secrets_of_links_are_hashed_and_read_with_care(void **state)
+{
+    static const char *const changes[] = {
+        "link_offer: '0123456789abcdef0123456789abcdef'", "link_on: 1", "link_replaced: 9"};
+    static const size_t counts[] = {offsetof(struct kv_link_state, secrets.n),
+                                    offsetof(struct kv_link_state, n_replaced),
+                                    offsetof(struct kv_link_state, replaced[0].secrets.n)};
+    struct access_rig *rig = *state;
+    struct kv_link_state links, read;
+    struct kv_slice bytes;
+
+    become_shard(rig);
+    for (size_t i = 0; i < 2 * sizeof changes / sizeof changes[0]; i++) {
+        const uint64_t hash = rig->rig.machine->store.shards->table->hash;
+
+        ASK(rig, OK, SHARD_SET(1, "%s"), changes[i / 2]);
+        assert_int_equal(rig->rig.machine->store.shards->table->hash == hash, i % 2);
+    }
+    links = rig->rig.machine->store.shards->table->links;
+    bytes = kv_link_state_bytes(&links);
+    for (size_t size = 1; size <= bytes.size; size++) {
+        assert_int_equal(kv_link_state_of(kv_slice_of(&links, size), &read), size == bytes.size);
+    }
+    assert_memory_equal(&read, &links, sizeof links);
+    for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++) {
+        ((uint8_t *)&links)[counts[i]] = KV_LINK_SECRETS_MAX + 1;
+        assert_false(kv_link_state_of(bytes, &read));
+        ((uint8_t *)&links)[counts[i]] = 1;
+    }
+    ASK(rig, OK, SHARD_SET(1, "mode: 1"));
+    assert_false(state_of(rig)->is_linked);
+    ASK(rig, CONDITION_FAILED, SHARD_SET(1, "%s"), changes[0]);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_rig, close_rig)
 
 int main(void)
@@ -557,6 +591,7 @@ int main(void)
         TEST(leases_wait_for_the_repair),
         TEST(a_restored_shard_waits_for_repair_unless_on_trial),
         TEST(a_damaged_item_of_the_shard_is_refused),
+        TEST(the_secrets_of_links_are_hashed_and_read_with_care),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
