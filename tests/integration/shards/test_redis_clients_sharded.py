@@ -78,7 +78,7 @@ def test_redis_py(cluster):
         assert {client.evalsha(sha, 1, key) for key in keys} == {2}
 
 
-def test_subscribers_of_redis_py_get_messages_or_an_error(cluster):
+def test_without_links_subscribers_of_redis_py_get_messages_or_an_error(cluster):
     def subscribe(command, node=None):
         subscriber = client.pubsub(node)
         subscriber.execute_command(command, "b")
@@ -103,7 +103,7 @@ def test_subscribers_of_redis_py_get_messages_or_an_error(cluster):
 
 
 @pytest.mark.parametrize("serving", [1, 2])
-def test_subscribers_of_nodejs_get_messages_or_an_error(tmp_path, serving):
+def test_without_links_subscribers_of_nodejs_get_messages_or_an_error(tmp_path, serving):
     """The channel moves to a shard that the clients do not know."""
     def wait_for(*starts, send=()):
         for start in starts:
@@ -121,6 +121,25 @@ def test_subscribers_of_nodejs_get_messages_or_an_error(tmp_path, serving):
             # As in Redis, a client misses the messages until it has subscribed again.
             wait_for(*(f"{name}: second" for name in followers), send=["second"])
             wait_for("node-redis subscribe b: MOVED")
+
+
+def test_with_links_subscribers_of_nodejs_outlast_a_move(tmp_path):
+    def wait_for(names, text, send=()):
+        wait_until(lambda: {f"{name}: {text}" for name in names} <= set(talk(*send)), text)
+
+    plain = "ioredis subscribe b", "ioredis subscribe home/b", "node-redis subscribe b"
+    sharded = "ioredis ssubscribe b", "node-redis sSubscribe b"
+    with Shards(tmp_path, 3, serving=2) as shards:
+        shards.link()
+        with nodejs("subscribers.js", port_of(shards[1]), tmp_path / "log") as talk:
+            wait_until(lambda: "subscribed" in talk(), "the clients subscribe")
+            talk("first")
+            wait_for(plain + sharded, "first")
+            shards.move([slot_of("b")], 3)
+            talk("second")
+            wait_for(plain, "second")
+            assert len([line for line in talk() if line.startswith(plain)]) == 2 * len(plain)
+            wait_for(sharded, "third", send=["third"])
 
 
 class Lists:
