@@ -11,6 +11,7 @@ enum {
     FREE_REDIRECTS = 2, /* followed without a backoff */
     LOOK_MS = 200,      /* between two looks for requests that are stuck */
     OVERDUE_MS = 400,   /* a shard without an answer for so long may be elsewhere by now */
+    RESERVE_SHARE = 8,  /* of the client's limits: no request for such a shard uses it */
 };
 
 void kv_router_wake_at(struct kv_router *router, uint64_t at_ns)
@@ -62,7 +63,9 @@ find_way(const struct kv_router *router, const Kv__Request *request, struct kv_r
 
     routed->may_gather = !routed->request->is_of_one_slot && kv_gather_is_possible(request);
     routed->slot = route.slot;
-    if (request->session) {
+    if (routed->shard != 0) {
+        routed->way = KV_WAY_SHARD;
+    } else if (request->session) {
         routed->way = KV_WAY_OUTER;
     } else if (route.kind == KV_ROUTE_SLOT) {
         routed->way = KV_WAY_SLOT;
@@ -421,14 +424,15 @@ static bool is_held(const struct kv_router *router, const struct kv_routed *rout
     return routed->way == KV_WAY_SLOT && kv_slot_set_has(&router->held, routed->slot);
 }
 
-static void admit(struct kv_router *router, struct kv_routed *routed, const Kv__Request *original)
+/* The requests for a failed shard wait until their deadlines, and must leave room for others. */
+static bool lacks_room(struct kv_router *router, const struct kv_routed *routed)
 {
-    if (routed->shard != 0) {
-        routed->way = KV_WAY_SHARD;
-    } else {
-        find_way(router, original, routed);
-    }
-    enlist(router, routed, kv_session_reserve(router->outer));
+    const bool is_nearly_full =
+        router->n_pending >= KV_CLIENT_REQUESTS_MAX - KV_CLIENT_REQUESTS_MAX / RESERVE_SHARE ||
+        router->request_bytes >= KV_CLIENT_BYTES_MAX - KV_CLIENT_BYTES_MAX / RESERVE_SHARE;
+    const struct kv_seat *seat = is_nearly_full ? seat_of(router, routed) : NULL;
+
+    return seat && router->outer->now_ns < seat->troubled_until_ns;
 }
 
 int kv_router_submit(struct kv_session *outer,
@@ -449,7 +453,12 @@ int kv_router_submit(struct kv_session *outer,
         return KV_NO_MEMORY;
     }
     routed->shard = shard;
-    admit(router, routed, original);
+    find_way(router, original, routed);
+    if (lacks_room(router, routed)) {
+        free(routed);
+        return KV_BUSY;
+    }
+    enlist(router, routed, kv_session_reserve(outer));
     if (ret_id) {
         *ret_id = routed->id;
     }
@@ -489,7 +498,8 @@ int kv_router_submit_part(struct kv_router *router,
     routed->is_part = true;
     routed->shard = options->shard;
     routed->redirects = options->redirects;
-    admit(router, routed, original);
+    find_way(router, original, routed);
+    enlist(router, routed, kv_session_reserve(router->outer));
     *ret_id = routed->id;
     kv_router_stir(router);
     return 0;

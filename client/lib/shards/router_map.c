@@ -380,7 +380,7 @@ take_map(struct kv_router *router, const Kv__ShardState *state, struct kv_error 
         return kv_error_set(
             ret_error, KV_MOVED, "this shard was restored: run `kvctl shard repair`");
     }
-    if (!state->self || !state->map || state->map->owners.len != KV_SLOTS ||
+    if (!state->map || state->map->owners.len != KV_SLOTS ||
         kv_homes_of(state->home_prefixes, state->n_home_prefixes, &homes, NULL) < 0) {
         return kv_error_set(ret_error, KV_INTERNAL, "the server's map of the shards is malformed");
     }
@@ -407,7 +407,7 @@ on_state(struct kv_router *router, const struct kv_seat *seat, const Kv__ShardSt
     int status;
 
     /* RT5: a node that has just started has the state of its snapshot, or none. */
-    if (router->has_map && state->self && state->self->leader_id == 0) {
+    if (!state->self || (router->has_map && state->self->leader_id == 0)) {
         return kv_error_set(&router->why, KV_CLOSED, "the shard that answered has no leader");
     }
     status = take_map(router, state, &router->why);

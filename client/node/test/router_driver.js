@@ -52,6 +52,14 @@ const ORDERS = {
     }
     calls[number] = cluster.submit(requestOf(hex), { deadlineMs: Number(deadlineMs), onEnd });
   },
+  flood(hex) {
+    const request = requestOf(hex);
+    try {
+      for (;;) cluster.submit(request, { onEnd() {} });
+    } catch (error) {
+      if (error.code !== 'BUSY') throw error;
+    }
+  },
   cancel: (number) => cluster.cancel(calls[number]),
   watch: (start) =>
     new Streams(cluster, 'watch', { range: { start, special: 'PREFIX' } }, LIMITS.queueBytes, {

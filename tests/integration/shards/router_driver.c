@@ -74,6 +74,24 @@ static Kv__Request *submit(unsigned call, unsigned deadline_ms, struct kv_slice 
     return request;
 }
 
+static void ignore_end(void *arg, const struct kv_session_answer *answer)
+{
+    (void)arg;
+    (void)answer;
+}
+
+static void flood(struct kv_slice packed)
+{
+    Kv__Request *request = kv__request__unpack(NULL, packed.size, packed.data);
+    int status = 0;
+
+    while (status == 0) {
+        status = kv_session_submit(session, now_ns, request, NULL, NULL, ignore_end, NULL, NULL);
+    }
+    KV_ASSERT(status == KV_BUSY);
+    kv__request__free_unpacked(request, NULL);
+}
+
 static void print_slot(struct kv_slice packed)
 {
     Kv__Request *request = submit(0, 0, packed);
@@ -160,6 +178,8 @@ static void obey(const char *order, char **words)
         close_client();
     } else if (strcmp(order, "call") == 0) {
         kv__request__free_unpacked(submit(number, number_of(words[1]), bytes_of(words[2])), NULL);
+    } else if (strcmp(order, "flood") == 0) {
+        flood(bytes_of(words[0]));
     } else if (strcmp(order, "cancel") == 0) {
         kv_session_cancel(session, now_ns, ids[number]);
     } else if (strcmp(order, "watch") == 0) {

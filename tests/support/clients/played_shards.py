@@ -402,6 +402,13 @@ class Scene:
     def get(self, key, **options):
         self._call(get=pb.Get(key=key.encode()), **options)
 
+    def put(self, key, size):
+        self._call(put=pb.Put(key=key.encode(), value=bytes(size)))
+
+    def floods(self, key, size):
+        request = pb.Request(put=pb.Put(key=key.encode(), value=bytes(size)))
+        self._order("flood", request.SerializeToString().hex())
+
     def pop(self, key):
         self._call(list_pop=pb.ListPop(key=key.encode(), block_ms=3000))
 

@@ -5,6 +5,7 @@ A driver takes an order, and returns lines. Messages and bytes are hexadecimal.
     open ENDPOINTS SESSIONS SEED; close     a client, which logs in with a password
     call NUMBER DEADLINE_MS REQUEST         gives "end NUMBER OK REPLY" or "end NUMBER CODE MESSAGE"
     cancel NUMBER
+    flood REQUEST                           submits it until the client refuses it
     watch PREFIX                            gives "heard TEXT"
     slot REQUEST                            gives "slot SLOT", which may be none, every or refused
     connected LINK; received LINK BYTES; lost LINK
@@ -100,6 +101,12 @@ class PythonDriver:
 
         request = pb.Request.FromString(bytes.fromhex(packed))
         self.calls[number] = self.cluster.submit(request, on_end, deadline)
+
+    def flood(self, packed):
+        request = pb.Request.FromString(bytes.fromhex(packed))
+        with contextlib.suppress(kvd.Busy):
+            while True:
+                self.cluster.submit(request, lambda outcome: None, limits.DEADLINE_DEFAULT_MS)
 
     def cancel(self, number):
         self.cluster.abort(self.calls[number], False)

@@ -6,6 +6,7 @@
 
 const { parseAddress } = require('../core/endpoint');
 const LIMITS = require('../core/limits');
+const { KvError } = require('../errors');
 const { COMMANDS } = require('../schema');
 const { Route } = require('./route');
 const { HOME, HOME_SHARD, NONE, SlotMap, UNKNOWN, needsMap } = require('./slots');
@@ -13,6 +14,7 @@ const { HOME, HOME_SHARD, NONE, SlotMap, UNKNOWN, needsMap } = require('./slots'
 const CHECK_FIRST_MS = 200; // most lost connections are replaced sooner, and need no new map
 const CHECK_MS = 1000; // between the reads of the map while a shard does not answer
 const OVERDUE_MS = 400; // a shard without an answer for so long may have lost its slots
+const OVERDUE_SHARE = 7 / 8; // of the client's limits: the rest is for the other shards
 const FRESH_MS = 10000; // no refusal announces a new home prefix, or the mode off
 const FREE_REDIRECTS = 2; // a move explains so many; later ones back off
 
@@ -28,7 +30,10 @@ const idOf = (session) => session.router.clusterId;
 function isOverdue({ now, requests, servedMs }) {
   const mayBeSilent = (r) => r.isSent && (r.hadItems || r.blockMs || r.lasts);
   const sinceMs = now - OVERDUE_MS;
-  return servedMs <= sinceMs && [...requests].some((r) => r.sinceMs <= sinceMs && !mayBeSilent(r));
+  for (const request of servedMs <= sinceMs ? requests : []) {
+    if (!mayBeSilent(request)) return request.sinceMs <= sinceMs;
+  }
+  return false;
 }
 
 /** Takes requests as a session does. Without shards they go straight to the only session. */
@@ -70,7 +75,14 @@ class Cluster {
   submit(message, options) {
     if (!this.isSharded) return this.#plain.submit(message, options);
     const request = this.seed.prepare(message, options, this.routes.size, this.routeBytes);
-    new Route(this, request).begin(this.slotOf(message));
+    const slot = this.slotOf(message);
+    const { size } = this.routes;
+    const share = Math.max(size / LIMITS.requests, this.routeBytes / LIMITS.requestBytes);
+    const session = share >= OVERDUE_SHARE && this.sessionOf(slot);
+    if (session && isOverdue(session)) {
+      throw new KvError('BUSY', `${size} requests are in progress, and the shard does not answer`);
+    }
+    new Route(this, request).begin(slot);
     return request;
   }
 

@@ -24,6 +24,7 @@ from .division import Division
 CHECK_FIRST_MS = 200  # most lost connections are replaced sooner, and need no new map
 CHECK_MS = 1000  # between the reads of the map while a shard does not answer
 OVERDUE_MS = 400  # a shard without an answer for so long may have lost its slots
+OVERDUE_SHARE = 7 / 8  # of the client's limits: the rest is for the other shards
 FRESH_MS = 10000  # no refusal announces a new home prefix, or the mode off
 FREE_REDIRECTS = 2  # a move explains so many; later ones back off
 
@@ -40,11 +41,10 @@ def _addresses(shards: Iterable[pb.Shard]) -> list[str]:
 
 def _is_overdue(session: Session) -> bool:
     since = session.now - OVERDUE_MS
-    return session.served_at <= since and any(
-        call.added_at <= since
-        and not (call.wire_id and (call.had_items or call.waits or call.name in LASTS))
-        for call in session.calls
-    )
+    for call in session.calls if session.served_at <= since else ():
+        if not (call.wire_id and (call.had_items or call.waits or call.name in LASTS)):
+            return call.added_at <= since
+    return False
 
 
 class Cluster:
@@ -83,7 +83,9 @@ class Cluster:
         Session.check(request)
         route = Route(self, request, on_end, self.seed.now, self.seed.now + timeout)
         count, size = len(self.routes), self.route_bytes
-        if count >= limits.REQUESTS_MAX or size + route.size > limits.BYTES_MAX:
+        share = max((count + 1) / limits.REQUESTS_MAX, (size + route.size) / limits.BYTES_MAX)
+        session = self.session_of(self.slot_of(request)) if share > OVERDUE_SHARE else None
+        if share > 1 or (session and _is_overdue(session)):
             text = f"this client has {count} requests of {size} bytes in progress"
             raise error_of(pb.BUSY, f"{text}: wait for some answers")
         route.begin()
@@ -131,7 +133,7 @@ class Cluster:
 
     def session_of(self, slot: int) -> Session | None:
         """Returns None if the map does not tell."""
-        if slot == slots.UNKNOWN:
+        if slot in (slots.UNKNOWN, slots.EVERY):
             return None
         if not self.map:
             return self._plain
