@@ -21,7 +21,7 @@ judge(struct kv_frames_conn *frames, struct kv_link_claim *ret_claim, struct kv_
         kv_error_set(
             ret_error,
             KV_UNAUTHENTICATED,
-            "the link has another secret, or is for another cluster: run kvctl shard link");
+            "this shard does not share the link's secret: if that lasts, run kvctl shard link");
     }
     return secret;
 }

@@ -86,7 +86,8 @@ def restore_elsewhere(shards, number):
     ok(former, f"--shard={number}", "snapshot", "save", backup)
     copy = shards[number] = shards.stack.push(Shard(former.directory / "copy", 1))
     copy.directory.mkdir()
-    said = subprocess.check_output([KVD, "restore", backup, "--data-dir", copy.nodes[1].directory], text=True)
+    said = subprocess.check_output(
+        [KVD, "restore", backup, "--data-dir", copy.nodes[1].directory], text=True)
     copy.options = [*re.search(r"--node-id \d+", said)[0].split(), "--members="]
     copy.heal()
     return former
@@ -135,7 +136,8 @@ def test_a_renewal_ends_old_logins_and_breaks_no_link(shards):
     begins = {shard.leader(): len(shard.leader().log.read_text()) for shard in shards.values()}
     with link_to(node, secret, ids) as link:
         # Two runs of kvctl were killed after their first step.
-        assert change(shards[1], link_offer=b"a" * 32) == change(shards[2], link_offer=b"b" * 32) == kv.OK
+        assert change(shards[1], link_offer=b"a" * 32) == kv.OK
+        assert change(shards[2], link_offer=b"b" * 32) == kv.OK
         assert change(shards[2], link_keep=b"a" * 32) == kv.CONDITION_FAILED
         assert hello(link).code == kv.OK
         assert ok(shards, "shard", "link").count("has a new secret") == 2
@@ -148,7 +150,8 @@ def test_a_renewal_ends_old_logins_and_breaks_no_link(shards):
 def test_messages_flow_through_renewals(shards):
     shards.link()
     with messenger(shards) as send, concurrent.futures.ThreadPoolExecutor() as pool:
-        renewals = pool.submit(lambda: [ok(shards, "shard", "link") for _ in range(100 if LONG else 3)])
+        renewals = pool.submit(
+            lambda: [ok(shards, "shard", "link") for _ in range(100 if LONG else 3)])
         count = 0
         while not renewals.done() or count == 0:
             send(b"%d" % (count := count + 1))
@@ -168,7 +171,8 @@ def test_links_need_every_node_with_tls_and_users(tmp_path):
 
         ok(shards, "shard", "init")
         login = f"--ca={ca.cert}", *turn_users_on(shards, tmp_path / "password")
-        login += tuple(word.replace("--tls-", "--") for word in map(str, ca.user("operator").options()))
+        login += tuple(word.replace("--tls-", "--")
+                       for word in map(str, ca.user("operator").options()))
         restart(f"--link-tls-ca={other.cert}")
         added = shards.kvctl(*login, "shard", "add", shards[2].endpoints())
         assert added.returncode == 0 and "the shards are not linked" in added.stderr
@@ -182,7 +186,8 @@ def test_links_need_every_node_with_tls_and_users(tmp_path):
             send(b"over TLS")
         restart(f"--link-tls-ca={other.cert}")
         broken = objects(shards, *login, "shard", "list")[0]["broken_links"]
-        assert [each["to_shard"] for each in broken if (each["shard"], each["node"]) == (2, 2)] == [1, 2]
+        assert [each["to_shard"] for each in broken
+                if (each["shard"], each["node"]) == (2, 2)] == [1, 2]
 
 
 def test_add_remove_and_the_controller_link(tmp_path):
@@ -278,7 +283,8 @@ def test_an_empty_cluster_with_the_id_of_the_lost_one(shards):
     node.start("--sharded")
     shards.heal()
     assert ids_of(shards[2]) == ids
-    ok(shards, "shard", "repair", shards[1].endpoints(), shards[2].endpoints(), "--give=8192-16383=2")
+    ok(shards, "shard", "repair", shards[1].endpoints(), shards[2].endpoints(),
+       "--give=8192-16383=2")
     key = shards.key_on(2).encode()
     assert are_linked(shards) and node.put(key).code == kv.OK
     node.kill()
@@ -329,7 +335,7 @@ def test_only_a_proof_stops_a_shard(shards):
                           lambda challenge: prove(secret, IS_WELCOME, ids, challenge),
                           lambda challenge: prove(secret, IS_REPLACED, ids, CHALLENGE)):
                 fake.say_replaced(wrong)
-                wait_until(lambda: "does not prove" in node.links()[1].error, "the answer is refused")
+                wait_until(lambda: "does not prove" in node.links()[1].error, "it is refused")
                 assert node.put(b"home/a").code == kv.OK
             fake.say_replaced(lambda challenge: prove(secret, IS_REPLACED, ids, challenge))
             wait_until(lambda: shards[1].state().needs_repair, "the shard stops")

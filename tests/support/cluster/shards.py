@@ -168,7 +168,8 @@ class Shards(dict):
                 shard.must(shard_set=kv.ShardSet(sharded_id=sharded_id, shard=number, **change))
             for shard in self.values():
                 for node in filter(Node.is_running, shard.nodes.values()):
-                    wait_until(lambda: all(link.is_reached for link in node.links()), "the links work")
+                    wait_until(lambda: all(link.is_reached for link in node.links()),
+                               "the links work")
         return secret
 
     def owners(self):
