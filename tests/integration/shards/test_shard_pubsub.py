@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import os
+import shutil
 import signal
 import threading
 
@@ -176,6 +177,36 @@ def test_a_dead_shard_stops_only_its_channels(tmp_path):
                 shards[2].heal()
                 publish(shards[2].leader(), [(dead, "before the feed")])
             assert hear(subscriber) == (dead, "before the feed")
+
+
+def test_a_source_that_dies_after_a_move_ends_late_subscribers(tmp_path):
+    with linked(tmp_path) as shards:
+        name, other, late = shards.key_on(2), shards.key_on(2, "other"), shards[3].leader()
+        with subscribed(late, "subscribe", name) as subscriber:
+            with suspended(late):
+                # The first message ends the open read.
+                for channel in other, other, name:
+                    publish(shards[2].leader(), [(channel, "missed")])
+                Move(shards, [slot_of(name)], 2, 1).finish()
+                shards[2].leader().kill()
+                publish(shards[1].leader(), [(name, "later")])
+            assert hear(subscriber) is None
+
+
+def test_the_messages_of_a_shard_that_is_founded_again_arrive(tmp_path):
+    with linked(tmp_path, 2, options=["--sharded"]) as shards:
+        name, node, lost = shards.key_on(2), shards[1].leader(), shards[2].leader()
+        with subscribed(node, "subscribe", name) as subscriber:
+            publish(lost, [(name, "old")] * 50)
+            assert [hear(subscriber) for _ in range(50)] == [(name, "old")] * 50
+            lost.kill()
+            shutil.rmtree(lost.directory)
+            shards[2].heal()
+            ok(shards, "shard", "repair", shards[1].endpoints(), shards[2].endpoints(), "--give=8192-16383=2")
+            assert hear(subscriber) is None
+        with subscribed(node, "subscribe", name) as subscriber:
+            publish(node, [(name, "new")])
+            assert hear(subscriber) == (name, "new")
 
 
 def test_a_user_needs_a_grant_for_the_channels_of_other_shards(tmp_path):

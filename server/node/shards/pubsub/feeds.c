@@ -27,6 +27,7 @@ enum {
 struct feed {
     uint32_t shard; /* 0: it is closed */
     uint64_t cluster_id;
+    size_t n_replaced; /* clusters with that id: an empty one gets the id of its predecessor */
     struct kv_item_queue queue;    /* a further read waits until it is empty */
     struct kv_topic_position next; /* after these; revision 0: it has not started, ... */
     uint64_t since_ms;             /* ... and needs the messages since this time */
@@ -153,23 +154,36 @@ static void close_all(struct kv_feeds *feeds)
     feeds->last = 0;
 }
 
+static size_t count_replaced(const struct kv_link_state *links, uint64_t cluster_id)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < links->n_replaced; i++) {
+        n += kv_get_u64(links->replaced[i].cluster_id) == cluster_id;
+    }
+    return n;
+}
+
 /* A new shard may have had messages before this node has learned of it. */
 static void follow_shard(struct kv_node *node, uint32_t shard, uint64_t at_ms)
 {
     struct kv_feeds *feeds = node->pubsub.feeds;
     struct feed *feed = &feeds->all[shard];
     const Kv__Shard *listed = kv_shard_table_find(feeds->table, shard);
+    const size_t n_replaced = listed ? count_replaced(&feeds->table->links, listed->cluster_id) : 0;
     const bool was_open = feed->shard != 0;
 
     if (!listed) {
         close_feed(feed);
-    } else if (!was_open || feed->cluster_id != listed->cluster_id) {
+    } else if (!was_open || feed->cluster_id != listed->cluster_id ||
+               feed->n_replaced != n_replaced) {
         if (was_open) {
             note_gap(node, feed, NULL, "a shard was replaced");
         }
         close_feed(feed);
         feed->shard = shard;
         feed->cluster_id = listed->cluster_id;
+        feed->n_replaced = n_replaced;
         feed->since_ms = was_open ? at_ms : feeds->opened_ms;
         read_if_due(node, feed, at_ms);
     }
@@ -272,18 +286,15 @@ static bool has_delivered(const struct kv_node *node, const struct feed *feed, i
     return feed->shard == 0 || kv_machine_revision(node->machine) >= revision;
 }
 
-/* The source's earlier messages would now arrive out of order. */
-static void skip_source(struct kv_node *node, struct feed *source, int64_t revision)
+/* The source's earlier messages would now arrive out of order, so its feed starts again. */
+static void skip_source(struct kv_node *node, struct feed *source)
 {
     note_gap(node, source, NULL, "the source of a move does not answer");
-    while (source->queue.n > 0 && !has_delivered(node, source, revision)) {
-        kv_item_queue_drop_first(&source->queue);
-        source->blocked_ms = 0;
-    }
-    if (source->next.revision <= revision) {
-        source->next = (struct kv_topic_position){revision + 1, 0};
-        source->drops_answer = true;
-    }
+    kv_item_queue_clear(&source->queue);
+    source->next = (struct kv_topic_position){0};
+    source->since_ms = now_ms(node);
+    source->blocked_ms = 0;
+    source->drops_answer = true;
 }
 
 /* The messages after a takeover follow those that the source had before. A takeover has a higher
@@ -298,7 +309,7 @@ static bool passes_takeover(struct kv_node *node, struct feed *feed, const Kv__L
         if (now_ms(node) < feed->blocked_ms + TAKEOVER_MS) {
             return false;
         }
-        skip_source(node, source, item->source_revision);
+        skip_source(node, source);
     }
     feed->blocked_ms = 0;
     return true;
