@@ -14,7 +14,7 @@ from resp import Resp, ask
 LONG = bool(os.environ.get("KV_LONG"))
 LIBRARIES = ["redis-py", "ioredis", "node-redis", "go-redis", "glide"] + LONG * ["newest redis-py"]
 # A new client of these libraries needs the master of that shard, also on Redis Cluster.
-NEED_MASTER = {("node-redis", 1), ("node-redis", 2)}
+NEED_MASTER = {"middle": ["node-redis"], "first": ["node-redis", "redis-py"]}
 
 
 @pytest.fixture
@@ -56,12 +56,12 @@ def outages(master, replicas, witness):
     replicas[0].kill()
     master.start()
     # Redis refuses all keys for 2 s.
-    wait_until(lambda: answer(master, f"get {tag_on(witness)}").startswith(b"MOVED"), "it redirects")
+    wait_until(lambda: answer(master, f"get {tag_on(witness)}").startswith(b"MOVED"), "a redirect")
     yield "the master starts", [master]
 
 
-@pytest.mark.parametrize("victim", [2] + LONG * [1])
-def test_requests_for_healthy_shards_outlast_an_outage(twin, start, victim):
+@pytest.mark.parametrize("place", ["middle"] + LONG * ["first"])
+def test_requests_for_healthy_shards_outlast_an_outage(twin, start, place):
     def count(player, client):
         assert {player.call(client, "incr", f"{tag}{next(numbers)}") for tag in tags} == {"1"}
 
@@ -80,6 +80,7 @@ def test_requests_for_healthy_shards_outlast_an_outage(twin, start, victim):
         player.call("new", "close")
 
     twin.grow()
+    victim = twin.SHARD_OF_SLOT_0 if place == "first" else 2
     master, *replicas = twin.nodes(victim)
     healthy = [twin.nodes(number)[0] for number in (1, 2, 3) if number != victim]
     everyone = [master, *replicas, *healthy]
@@ -94,7 +95,7 @@ def test_requests_for_healthy_shards_outlast_an_outage(twin, start, victim):
         with ThreadPoolExecutor(len(players)) as pool:
             list(pool.map(go_on, players))
         for player in players:
-            if master in running or (player.library, victim) not in NEED_MASTER:
+            if master in running or player.library not in NEED_MASTER[place]:
                 for seeds in [running or everyone] + LONG * [healthy[:1]]:
                     connect(player, seeds)
 

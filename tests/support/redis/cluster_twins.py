@@ -18,6 +18,8 @@ def answer(node, line):
 
 
 class KvdTwin:
+    SHARD_OF_SLOT_0 = 1
+
     def __init__(self, folder, stack: contextlib.ExitStack):
         self.shards = stack.enter_context(Shards(folder, 3, nodes=3, joined=False))
         ok(self.shards, "shard", "init")
@@ -64,6 +66,8 @@ class RedisNode:
 
 
 class RedisTwin:
+    SHARD_OF_SLOT_0 = 3  # after grow()
+
     def __init__(self, folder, stack: contextlib.ExitStack):
         self.all = []
         for epoch in range(1, 10):
