@@ -432,27 +432,9 @@ static void give_up(struct kv_node *node, struct kv_op *op)
     case KV_OP_PROGRESS_HELD:
         kv_node_fail(node, op, KV_BUSY, "a watch of this stream has not caught up in time");
         return;
-    case KV_OP_HELD:
-    case KV_OP_GATED:
-    case KV_OP_QUEUED:
-    case KV_OP_RENEWAL:
-    case KV_OP_LARGE:
-    case KV_OP_READ:
-    case KV_OP_ASKED:
-    case KV_OP_INDEXED:
-    case KV_OP_LATER:
-    case KV_OP_LOG_READ:
-    case KV_OP_LINK_READ:
-    case KV_OP_NONE:
-    case KV_OP_BEHIND:
-    case KV_OP_NO_CREDIT:
-    case KV_OP_NO_ROOM:
-    case KV_OP_FUTURE:
-    case KV_OP_LIVE:
-    case KV_OP_STATES:
-        break;
+    default:
+        fail_unserved(node, op);
     }
-    fail_unserved(node, op);
 }
 
 /* A cancelled op wants no more than its final answer. */

@@ -83,7 +83,8 @@ def test_a_message_follows_the_earlier_writes_of_its_connection(shards):
     key, channel, node = shards.key_on(1), shards.key_on(2, "changed"), shards[1].leader()
     with subscribed(shards[2].leader(), "subscribe", channel) as subscriber, \
             node.redis() as writer, node.redis() as reader:
-        writer.send(b"".join(encode("set", key, n) + encode("publish", channel, n) for n in range(50)))
+        writer.send(
+            b"".join(encode("set", key, n) + encode("publish", channel, n) for n in range(50)))
         for n in range(50):
             assert hear(subscriber) == (channel, str(n))
             assert int(decode(reader.call("get", key))) >= n
@@ -93,11 +94,14 @@ def test_scripts_and_transactions_publish_to_any_channel(shards):
     names = shards.key_on(2, "event"), "home/event"
     key = shards.key_on(1)
     script = "for _, name in ipairs(ARGV) do redis.call('publish', name, 'script') end return 1"
-    with subscribed(shards[3].leader(), "subscribe", *names) as subscriber, shards[1].leader().redis() as client:
+    with subscribed(shards[3].leader(), "subscribe", *names) as subscriber, \
+            shards[1].leader().redis() as client:
         assert client.call("eval", script, 1, key, *names) == b":1\r\n"
         messages = [("publish", name, "multi") for name in names]
-        assert decode(ask(client, [["multi"], *messages, ["set", key, 1], ["exec"]])[-1]) == [0, 0, b"OK"]
-        assert [hear(subscriber) for _ in range(4)] == [(n, text) for text in ("script", "multi") for n in names]
+        assert decode(ask(client, [["multi"], *messages, ["set", key, 1], ["exec"]])[-1]) == [
+            0, 0, b"OK"]
+        assert [hear(subscriber) for _ in range(4)] == [
+            (n, text) for text in ("script", "multi") for n in names]
         moved = f"-MOVED {slot_of(names[0])} ".encode()
         assert client.call("eval", script, 0, *names).startswith(moved)
         assert ask(client, [["multi"], *messages, ["exec"]])[-1].startswith(moved)
@@ -139,7 +143,8 @@ def test_a_late_node_keeps_the_order_through_moves(tmp_path):
 def test_a_message_waits_for_the_outcome_of_a_move(shards, end):
     name = shards.key_on(1, end.__name__)
     move = shards.begin_move([slot_of(name)], 2)
-    with subscribed(shards[2].leader(), "subscribe", name) as subscriber, shards[1].leader().redis() as client:
+    with subscribed(shards[2].leader(), "subscribe", name) as subscriber, \
+            shards[1].leader().redis() as client:
         move.copy()
         move.fence()
         client.send(b"".join(encode("publish", name, n) for n in range(20)))
@@ -153,7 +158,8 @@ def test_a_gap_ends_only_the_subscribers_of_its_shard(tmp_path):
     with linked(tmp_path) as shards:
         calm, missed, flood = shards.key_on(1), shards.key_on(2), shards.key_on(2, "flood")
         late = shards[3].leader()
-        with subscribed(late, "subscribe", calm) as other, subscribed(late, "subscribe", missed) as plain, \
+        with subscribed(late, "subscribe", calm) as other, \
+                subscribed(late, "subscribe", missed) as plain, \
                 subscribed(late, "psubscribe", "*" + missed) as pattern:
             with suspended(late):
                 for n in range(40):
@@ -202,7 +208,8 @@ def test_the_messages_of_a_shard_that_is_founded_again_arrive(tmp_path):
             lost.kill()
             shutil.rmtree(lost.directory)
             shards[2].heal()
-            ok(shards, "shard", "repair", shards[1].endpoints(), shards[2].endpoints(), "--give=8192-16383=2")
+            ok(shards, "shard", "repair", shards[1].endpoints(), shards[2].endpoints(),
+               "--give=8192-16383=2")
             assert hear(subscriber) is None
         with subscribed(node, "subscribe", name) as subscriber:
             publish(node, [(name, "new")])
@@ -215,8 +222,10 @@ def test_a_user_needs_a_grant_for_the_channels_of_other_shards(tmp_path):
         root, node = turn_users_on(shards, tmp_path / "password"), shards[1].leader()
         ok(shards, *root, "role", "add", "talker")
         ok(shards, *root, "role", "grant", "talker", "readwrite", "--topics", "--prefix=open")
-        ok(shards, *root, "user", "add", "ann", "--role=talker", "--new-password-file", tmp_path / "password")
-        with subscribed(node, "psubscribe", "open*", login=("ann", "secret")) as subscriber, node.redis() as ann:
+        ok(shards, *root, "user", "add", "ann", "--role=talker",
+           "--new-password-file", tmp_path / "password")
+        with subscribed(node, "psubscribe", "open*", login=("ann", "secret")) as subscriber, \
+                node.redis() as ann:
             assert say(ann, "auth ann secret") == b"+OK\r\n"
             for line in f"publish {secret} x", f"subscribe {secret}", "psubscribe *":
                 assert say(ann, line).startswith(b"-NOPERM")
@@ -247,8 +256,12 @@ class Traffic:
                 run = 50 if first % 100 else 1
                 messages = [(CHANNELS[(n // run + n // 500) % 10], f"{publisher} {n}")
                             for n in range(first, first + 50)]
-                for message, answer in zip(messages, ask(client, [("publish", *each) for each in messages])):
-                    self.confirmed.append(message) if answer[:1] == b":" else self.errors.append(answer)
+                answers = ask(client, [("publish", *each) for each in messages])
+                for message, answer in zip(messages, answers):
+                    if answer[:1] == b":":
+                        self.confirmed.append(message)
+                    else:
+                        self.errors.append(answer)
 
     def listen(self, client):
         heard, ends = [], 0
@@ -288,7 +301,8 @@ def by_sender(messages):
 
 def test_all_nodes_get_all_messages_through_a_rebalance(tmp_path):
     with linked(tmp_path, nodes=3, serving=1) as shards:
-        traffic = Traffic(shards, [shards[1].leader(), shards[1].followers()[0], shards[2].followers()[0]])
+        traffic = Traffic(
+            shards, [shards[1].leader(), shards[1].followers()[0], shards[2].followers()[0]])
         try:
             for weights in [], ["--weight=1=4"], ["--weight=3=4"]:
                 traffic.flow()
