@@ -1,5 +1,4 @@
 /* Hands the table of a shard from the core to the network threads. */
-#include "server/config/config.h"
 #include "server/machine/commands/shards/slots.h"
 #include "server/net/net_internal.h"
 
@@ -11,7 +10,7 @@ void kv_server_show_shards(struct kv_server *server, const struct kv_shard_table
 bool kv_server_lacks_map(const struct kv_server *server, const struct kv_node_status *status)
 {
     return !status->has_caught_up && !server->shown_shards &&
-           (server->shards || server->options.config->sharded);
+           (server->shards || server->options.is_sharded);
 }
 
 void kv_server_publish_shards(struct kv_server *server, const struct kv_shard_table *table)
