@@ -494,7 +494,9 @@ unsubscribe_all(struct resp_conn *resp, struct kv_net_batch *batch, struct kv_re
 static void note_trial(struct resp_conn *resp, const struct kv_redis_call *call)
 {
     const struct kv_shard_table *table = resp->conn.thread->shards;
-    const char *fault = table && !kv_shard_table_is_on(table)
+    const bool has_any_slot =
+        table && table->is_linked && kv_redis_topic_kind_of(call->command) != KV_REDIS_SHARD;
+    const char *fault = table && !kv_shard_table_is_on(table) && !has_any_slot
                             ? kv_redis_subscriber_fault(call, &table->homes)
                             : NULL;
 

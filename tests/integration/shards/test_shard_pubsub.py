@@ -216,6 +216,19 @@ def test_the_messages_of_a_shard_that_is_founded_again_arrive(tmp_path):
             assert hear(subscriber) == (name, "new")
 
 
+def test_a_linked_trial_has_no_objection_to_plain_pubsub(tmp_path):
+    with Shards(tmp_path, 1, joined=False) as shards:
+        node = shards[1].leader()
+        ok(shards, "shard", "init")
+        ok(shards, "shard", "link")
+        with subscribed(node, "subscribe", *CHANNELS) as plain, \
+                subscribed(node, "psubscribe", "news*") as pattern:
+            assert not shards[1].must(shard_report=kv.ShardReport()).shard_report.refusals
+            ok(shards, "shard", "on")
+            publish(node, [("news1", "on")])
+            assert hear(plain) == hear(pattern) == ("news1", "on")
+
+
 def test_a_user_needs_a_grant_for_the_channels_of_other_shards(tmp_path):
     with linked(tmp_path, 2) as shards:
         granted, secret = shards.key_on(2, "open"), shards.key_on(2, "secret")

@@ -163,7 +163,8 @@ publish_kept(struct kv_machine *machine, const Kv__Publish *command, struct kv_a
 int kv_run_publish(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
 {
     const Kv__Publish *command = request->publish;
-    const bool is_stray = machine->store.shards && kv_slots_is_stray(machine, request);
+    const bool is_stray = kv_shard_table_is_on(kv_machine_shard_table(machine)) &&
+                          kv_slots_is_stray(machine, request);
     uint64_t n_receivers = 0;
     int status = command->counts ? kv_count_receivers(machine, command, answer, &n_receivers) : 0;
 

@@ -296,7 +296,6 @@ static int set_mode(struct kv_machine *machine, Kv__ShardMode mode, struct kv_er
     }
     table = kv_shard_table_copy(shards->table);
     table->mode = mode;
-    kv_shard_table_unlink(table);
     kv_shards_commit(shards, table);
     return 0;
 }
@@ -572,12 +571,11 @@ static int set_links(struct kv_shards *shards, const Kv__ShardSet *set, struct k
 {
     struct kv_shard_table *table;
 
-    if (!kv_shard_table_is_on(shards->table) || shards->table->needs_repair) {
+    if (shards->table->needs_repair) {
         return kv_error_set(ret_error,
                             KV_CONDITION_FAILED,
-                            "shard %u cannot have links yet: run kvctl shard %s first",
-                            set->shard,
-                            shards->table->needs_repair ? "repair" : "on");
+                            "shard %u cannot have links yet: run kvctl shard repair first",
+                            set->shard);
     }
     table = kv_shard_table_copy(shards->table);
     if (!change_links(table, set)) {
@@ -596,7 +594,8 @@ static void fence(struct kv_machine *machine, const struct kv_link_secret *secre
 {
     struct kv_shards *shards = machine->store.shards;
 
-    if (kv_link_has_secret(&shards->table->links.secrets, secret)) {
+    if (kv_shard_table_is_on(shards->table) &&
+        kv_link_has_secret(&shards->table->links.secrets, secret)) {
         struct kv_shard_table *table = kv_shard_table_copy(shards->table);
 
         table->needs_repair = true;

@@ -54,8 +54,7 @@ enum { KV_LINK_MESSAGES_MAX = 1024 }; /* of a LinkPublish */
 /* Tells whether plain pub/sub spans the shards. Takes NULL. */
 static inline bool kv_slots_share_messages(const struct kv_shard_table *table)
 {
-    return kv_shard_table_is_on(table) && table->is_linked && table->number != 0 &&
-           !table->needs_repair;
+    return table && table->is_linked && table->number != 0 && !table->needs_repair;
 }
 
 /* As kv_check_range(), for a command whose range may list slots. Pure. */

@@ -210,9 +210,8 @@ bool kv_shard_table_is_sound(const struct kv_shard_table *table)
             return false;
         }
     }
-    if (kv_shard_table_has_secret(table)
-            ? !kv_shard_table_is_on(table) || table->number == 0 || table->needs_repair
-            : table->is_linked) {
+    if (kv_shard_table_has_secret(table) ? table->number == 0 || table->needs_repair
+                                         : table->is_linked) {
         return false;
     }
     return table->number <= (table->sharded_id != 0 ? KV_SHARDS_MAX : 0) &&
