@@ -95,7 +95,8 @@ void kv_relay_submit(struct kv_node *node, struct kv_op *op)
     if (relay && relay->n_ops_of[op->slot] == 0) {
         relay->lane_of[op->slot] = (uint8_t)kv_shard_table_owner(table, op->slot);
     }
-    if (!relay || relay->lane_of[op->slot] == 0 ||
+    /* A starting node has the grants of its snapshot. */
+    if (!relay || !node->has_caught_up || relay->lane_of[op->slot] == 0 ||
         !has_room(node, &relay->lanes[relay->lane_of[op->slot]])) {
         kv_relay_give_up(node, op);
         return;
