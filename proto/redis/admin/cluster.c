@@ -574,11 +574,11 @@ static void write_slots(struct kv_redis_call *call, const struct topology *all)
     for (struct run run = {0}; next_run(all, &run);) {
         n++;
     }
-    /* Clients would take an empty map, and lose all shards. After an error they ask another node.
-     */
+    /* Clients would take an empty map, and lose all shards. After LOADING they ask another node;
+     * after CLUSTERDOWN redis-py 4.3 does not. */
     if (n == 0) {
         kv_redis_write_error(out,
-                             "CLUSTERDOWN this node has no map of the slots: %s",
+                             "LOADING this node has no map of the slots: %s",
                              all->facts.lacks_map ? "it has not caught up since its start"
                                                   : "see kvctl shard list");
         return;

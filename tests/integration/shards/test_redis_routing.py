@@ -328,7 +328,7 @@ def test_a_cluster_without_slots_says_what_to_do(tmp_path):
         with shards[1].leader().redis() as client:
             for line in "get a", "set home/a 1", "subscribe a":
                 assert re.match(b"-CLUSTERDOWN .*kvctl shard init", say(client, line))
-            assert say(client, "cluster slots").startswith(b"-CLUSTERDOWN this node has no map")
+            assert say(client, "cluster slots").startswith(b"-LOADING this node has no map")
 
 
 def test_a_flush_leaves_the_protected_keys_of_each_shard(cluster, one, two):

@@ -4,12 +4,13 @@ import json
 import re
 
 import pytest
-from kvcluster import wait_until
+from kvcluster import HOST, wait_until
+from redis.cluster import ClusterNode, RedisCluster
 from resp import ask, decode, say
 from shards import Shards, slot_of
 from shards_kvctl import ok
 
-NO_MAP = b"CLUSTERDOWN this node has no map of the slots"
+NO_MAP = b"LOADING this node has no map of the slots"
 
 
 def answer(node, line):
@@ -69,7 +70,9 @@ def test_a_shard_fails_and_starts_again(tmp_path):
         node.start("--sharded=true")
         assert answer(node, "cluster slots").startswith(NO_MAP)
         assert answer(node, "cluster nodes").endswith(b"connected\n")
-        assert fields(node, "info")["cluster_enabled"] == "1"
+        seeds = [ClusterNode(HOST, seed.ports["redis"]) for seed in (node, healthy)]
+        with RedisCluster(startup_nodes=seeds) as client:
+            assert client.incr("b") == 2
 
         shards.heal()
         wait_until(lambda: fields(healthy)["cluster_slots_ok"] == "16384", "the slots are back")
