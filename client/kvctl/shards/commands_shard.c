@@ -1,6 +1,6 @@
 /* The rows of `kvctl shard`, and the commands that work while there is one shard. */
 #include "client/kvctl/admin/admin.h"
-#include "client/kvctl/shards/shards.h"
+#include "client/kvctl/shards/report.h"
 
 struct homes {
     struct kv_homes set;
@@ -127,6 +127,9 @@ static int set_mode(struct kvctl_shards *shards, Kv__ShardMode mode)
         kvctl_print_done(shards->kvctl);
         return 0;
     }
+    if (state->mode == KV__SHARD_MODE__SHARDS_TRIAL && mode == KV__SHARD_MODE__SHARDS_ON) {
+        kvctl_shards_warn_of_report(shards);
+    }
     return change_home_shard(shards, KVCTL_CHANGE(MODE, mode, mode));
 }
 
@@ -194,6 +197,7 @@ static const struct kvctl_command commands[] = {
      .arguments = "",
      .writes = true,
      .summary = "end the trial, and refuse requests of several slots",
+     .details = "Warns if shard report is not empty.",
      .example = "kvctl shard on",
      .run = run_on},
     {.name = "shard off",
