@@ -87,6 +87,8 @@ static int write_piece(struct transfer *transfer, Kv__MovePiece *piece)
 
     write.id = &transfer->id;
     write.piece = piece;
+    /* They are for the pace of a mover, and a node of 0.11.0 refuses them. */
+    piece->scanned = piece->lag = 0;
     status = send_to_target(transfer, KVCTL_REQUEST(MOVE_WRITE, move_write, &write));
     kv_buf_clear(&transfer->position);
     if (status == 0 && kv_buf_append(&transfer->position, next.data, next.len) != 0) {

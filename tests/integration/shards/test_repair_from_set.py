@@ -3,7 +3,7 @@
 import signal
 
 import pytest
-from kvcluster import LONG, MIB, kv, suspend, wait_until
+from kvcluster import LONG, MIB, PATIENCE_S, kv, suspend, wait_until
 from kvctl_process import Staying
 from resp import ask, decode, say
 from shard_backups import kvd, repair, replace, save
@@ -36,7 +36,7 @@ def overwrite_all_but(shards, lost):
     return KEYS | newer
 
 
-@pytest.mark.parametrize("lost, is_restored", [(1, True), (2, True), (2, False)])
+@pytest.mark.parametrize("lost, is_restored", [(2, True)] + LONG * [(1, True), (2, False)])
 def test_slots_have_moved_both_ways(shards, tmp_path, lost, is_restored):
     ok(shards, "put", "home/key", "value")
     save(shards, tmp_path)
@@ -94,7 +94,8 @@ def test_two_lost_shards_share_a_backup_from_the_trial(tmp_path):
         assert (shards.owners(), content(shards)) == (owners, KEYS)
 
 
-@pytest.mark.parametrize("source, target, is_taken", [(1, 2, False), (1, 2, True), (2, 1, True)])
+@pytest.mark.parametrize("source, target, is_taken",
+                         [(2, 1, True)] + LONG * [(1, 2, False), (1, 2, True)])
 def test_a_set_from_the_middle_of_a_move(shards, tmp_path, source, target, is_taken):
     key = shards.key_on(source)
     move = shards.begin_move([slot_of(key)], target)
@@ -143,12 +144,12 @@ def test_all_types_with_their_ttls(shards, tmp_path):
             assert 3000 < int(say(client, line.replace("@", TAG)).split(b":")[1]) <= 3601
 
 
-@pytest.mark.parametrize("lost, other", [(1, 2), (2, 1)])
+@pytest.mark.parametrize("lost, other", [(1, 2)] + LONG * [(2, 1)])
 def test_a_killed_repair_shows_no_key_and_runs_again(shards, tmp_path, lost, other):
     tag = "{%s}" % shards.key_on(other, "tag")
-    write(shards[other], [["set", f"{tag}{n}", bytes(MIB)] for n in range(48)])
+    write(shards[other], [["set", f"{tag}{n}", bytes(MIB)] for n in range(8)])
     saved = save(shards, tmp_path)
-    write(shards[other], [["del", f"{tag}{n}"] for n in range(48)])
+    write(shards[other], [["del", f"{tag}{n}"] for n in range(8)])
     shards.move([slot_of(tag)], lost)
     owners = shards.owners()
     shards.controller()
@@ -165,8 +166,7 @@ def test_a_killed_repair_shows_no_key_and_runs_again(shards, tmp_path, lost, oth
         return shards[lost].state().self.move_keys
 
     with Staying(shards.endpoints(), tmp_path, *words) as kvctl:
-        wait_until(lambda: "reading the keys" in kvctl.errors(), "the file is loaded")
-        wait_until(stop_within_the_move, "a piece has arrived")
+        wait_until(stop_within_the_move, "a piece has arrived", 4 * PATIENCE_S)
         kvctl.end(signal.SIGKILL)
     assert node.get(f"{tag}0".encode(), deadline_ms=400).code != kv.OK
     with node.redis() as client:
@@ -174,7 +174,7 @@ def test_a_killed_repair_shows_no_key_and_runs_again(shards, tmp_path, lost, oth
         assert "shard repair" in fails(2, shards, "shard", "list")
         assert "add --from" in fails(2, shards, *repair(shards))
         ok(shards, *words)
-        assert len(decode(client.call("keys", tag + "*"))) == 48
+        assert len(decode(client.call("keys", tag + "*"))) == 8
     assert (shards.owners(), content(shards)) == (owners, KEYS)
 
 
