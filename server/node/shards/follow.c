@@ -1,4 +1,5 @@
 /* The node follows the machine's table of slots, and shows it. */
+#include "server/machine/commands/shards/move_pace.h"
 #include "server/machine/commands/shards/slots.h"
 #include "server/node/node_internal.h"
 
@@ -133,6 +134,8 @@ void kv_node_shards_status(const struct kv_node *node, struct kv_shard_status *r
                             counts[KV__SLOT_STATE__SLOT_INCOMING].keys;
     ret_status->keys = counts[KV__SLOT_STATE__SLOT_OWNED].keys + ret_status->move_keys +
                        counts[KV__SLOT_STATE__SLOT_AWAY].keys - ret_status->hidden_keys;
+    ret_status->move_lag = kv_move_pace_of(node->machine).lag;
+    ret_status->move_write_rate = kv_move_pace_of(node->machine).write_rate;
     ret_status->controller_age_ms =
         (node->led_term != 0 ? kv_node_cluster_time_ms(node)
                              : kv_machine_cluster_time_ms(node->machine)) -
