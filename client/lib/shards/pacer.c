@@ -37,7 +37,10 @@ static void judge_window(struct kv_pacer *pacer, uint64_t took_ms, uint64_t lag)
         pacer->free_rate = 4 * pacer->write_rate;
     } else if (!struggles && window->scanned > window->changes) {
         pacer->write_rate += pacer->write_rate / 4;
-        pacer->write_rate = pacer->write_rate > pacer->free_rate ? 0 : pacer->write_rate;
+        /* Writers that still use their rate would outrun the move again. */
+        if (pacer->write_rate > kv_max_u64(pacer->free_rate, 4 * carried)) {
+            pacer->write_rate = 0;
+        }
     }
     pacer->was_struggling = struggles && !slows;
 }

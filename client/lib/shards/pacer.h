@@ -12,7 +12,7 @@ struct kv_pacer {
     uint64_t read_due_ns; /* of the next piece */
     uint64_t write_rate;  /* as in MovePace */
 
-    uint64_t free_rate;  /* above this write rate the slowing ends */
+    uint64_t free_rate;  /* above this write rate the slowing may end */
     bool was_struggling; /* in the last window, which changed no rate */
     struct kv_pacer_window {
         bool is_open;

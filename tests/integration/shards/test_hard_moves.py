@@ -6,7 +6,7 @@ import time
 
 import pytest
 from hash_writers import FIELDS, HashWriters
-from kvcluster import KVBENCH, LONG, kv, wait_for_count, wait_until
+from kvcluster import KVBENCH, LONG, STEADY_LEADER, kv, wait_for_count, wait_until
 from resp import decode
 from shards import SLOTS, Shards, slot_of
 from shards_kvctl import column, fails, objects, ok
@@ -23,7 +23,7 @@ def load(shards, keys, value_size=100):
 
 @pytest.mark.parametrize("rate, pipeline", [(150, 1), (None, 4)])
 def test_busy_slots_move(tmp_path, rate, pipeline):
-    with Shards(tmp_path, nodes=3 if LONG else 1, serving=1) as shards:
+    with Shards(tmp_path, nodes=3 if LONG else 1, options=[STEADY_LEADER], serving=1) as shards:
         load(shards, 400_000 if LONG else 40_000)
         with HashWriters(shards[1].nodes.values(), rate, pipeline) as writers:
             wait_for_count(writers.count, 32, "the writers run")
