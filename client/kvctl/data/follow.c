@@ -7,6 +7,7 @@
 
 #include <kv/watch.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
@@ -150,6 +151,19 @@ static void *run(void *argument)
     return NULL;
 }
 
+/* The thread takes no signal. It would discard the SIGCHLD for which the caller's job waits. */
+static bool start_thread(struct follower *follower)
+{
+    sigset_t all, before;
+    bool is_started;
+
+    sigfillset(&all);
+    pthread_sigmask(SIG_BLOCK, &all, &before);
+    is_started = pthread_create(&follower->thread, NULL, run, follower) == 0;
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return is_started;
+}
+
 static int
 keep_range(struct follower *follower, const struct kv_range_spec *range, struct kv_error *ret_error)
 {
@@ -199,7 +213,7 @@ int kvctl_follow_open(struct kv_client *client,
         if (status == 0 && !follower->is_behind) {
             status = open_watch(follower, revision + 1, ret_error);
         }
-        if (status == 0 && pthread_create(&follower->thread, NULL, run, follower) != 0) {
+        if (status == 0 && !start_thread(follower)) {
             status = kv_error_set(ret_error, KV_IO, "cannot watch the keys: no thread is left");
         }
         follower->running = status == 0;

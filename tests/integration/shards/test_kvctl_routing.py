@@ -161,6 +161,16 @@ def test_a_configuration_is_followed_through_a_move(cluster, ctl, tmp_path, comm
         assert kvctl.wait_lines(3) == ["1 1", "1 2", "2 2"]
 
 
+def test_render_notices_the_end_of_each_command(cluster, ctl, tmp_path):
+    (tmp_path / "t").write_text('{{ key "home/rendered" }}\n')
+    ctl("put", "home/rendered", 1)
+    with Staying(cluster.endpoints(), tmp_path, "render", tmp_path / "t", tmp_path / "file",
+                 "--watch", "--debounce=1ms", "--exec", "cat {}") as kvctl:
+        for count in range(1, 20):
+            assert kvctl.wait_lines(count)[-1] == str(count)
+            ctl("put", "home/rendered", count + 1)
+
+
 @pytest.mark.parametrize("target", ["kvd", "redis"])
 def test_kvbench_uses_the_keys_of_its_shard(cluster, ctl, target):
     node = cluster[2].leader()
