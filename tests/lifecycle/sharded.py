@@ -102,7 +102,8 @@ def lose_shard(life, number, meanwhile=None):
     first = life.chance.randrange(SLOTS - 2000)
     slots = [f"{first}-{first + 2000}", slot_of("schedule"), *(slot_of(one.name) for one in hit)]
     life.hosts.operate("shard", "move", ",".join(map(str, slots)), "--to", number)
-    life.hosts.operate("shard", "move", slot_of(spared.name), "--to", min({*life.shards} - {number}))
+    healthy = min(set(life.shards) - {number})
+    life.hosts.operate("shard", "move", slot_of(spared.name), "--to", healthy)
     owners = life.owners()
     life.write_blobs(key for key in list(life.checksums)[-50:] if owners[slot_of(key)] != number)
     life.advance()
