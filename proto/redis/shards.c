@@ -78,8 +78,10 @@ static void
 write_down(const struct kv_redis_map *map, const Kv__Hint *hint, struct kv_redis_out *out)
 {
     if (map->needs_repair) {
-        kv_redis_write_error(
-            out, CLUSTERDOWN "shard %u was restored: run kvctl shard repair", map->number);
+        kv_redis_write_error(out,
+                             CLUSTERDOWN "shard %u was restored: run kvctl shard repair; but stop "
+                                         "its nodes if their log says that it was replaced",
+                             map->number);
     } else if (map->number == 0 && map->n_shards == 0) {
         kv_redis_write_error(
             out,

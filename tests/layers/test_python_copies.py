@@ -25,7 +25,7 @@ NOT_FOR_PROGRAMS = {
     "backup_resume": "kvctl snapshot",
     "log_read": "kvctl snapshot follow",
     **dict.fromkeys("shard_set shard_report move_step move_read move_write".split(), "kvctl shard"),
-    **dict.fromkeys("link_publish link_read link_hello link_report".split(), "links between shards"),
+    **dict.fromkeys("link_publish link_read link_hello link_report".split(), "links of shards"),
 }
 
 

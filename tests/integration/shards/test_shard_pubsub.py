@@ -202,7 +202,8 @@ def test_a_source_that_dies_after_a_move_ends_late_subscribers(tmp_path):
 def test_the_messages_of_a_shard_that_is_founded_again_arrive(tmp_path):
     with linked(tmp_path, 2, options=["--sharded"]) as shards:
         name, node, lost = shards.key_on(2), shards[1].leader(), shards[2].leader()
-        with subscribed(node, "subscribe", name) as subscriber:
+        with subscribed(node, "subscribe", name) as subscriber, \
+                subscribed(node, "subscribe", "home/calm") as other:
             publish(lost, [(name, "old")] * 50)
             assert [hear(subscriber) for _ in range(50)] == [(name, "old")] * 50
             lost.kill()
@@ -211,6 +212,8 @@ def test_the_messages_of_a_shard_that_is_founded_again_arrive(tmp_path):
             ok(shards, "shard", "repair", shards[1].endpoints(), shards[2].endpoints(),
                "--give=8192-16383=2")
             assert hear(subscriber) is None
+            publish(node, [("home/calm", "still")])
+            assert hear(other) == ("home/calm", "still")
         with subscribed(node, "subscribe", name) as subscriber:
             publish(node, [(name, "new")])
             assert hear(subscriber) == (name, "new")

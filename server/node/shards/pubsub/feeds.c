@@ -164,6 +164,21 @@ static size_t count_replaced(const struct kv_link_state *links, uint64_t cluster
     return n;
 }
 
+/* The former cluster may have had further messages. */
+static void note_replaced(struct kv_node *node, const struct feed *feed)
+{
+    struct kv_slot_set slots = {0};
+
+    for (unsigned slot = 0; slot < KV_ALL_SLOTS; slot++) {
+        const uint32_t owner = kv_shard_table_owner(node->shards.table, slot);
+
+        if (owner == feed->shard || owner == 0) {
+            kv_slot_set_add(&slots, slot);
+        }
+    }
+    note_gap(node, feed, &slots, "its shard was replaced");
+}
+
 /* A new shard may have had messages before this node has learned of it. */
 static void follow_shard(struct kv_node *node, uint32_t shard, uint64_t at_ms)
 {
@@ -178,7 +193,7 @@ static void follow_shard(struct kv_node *node, uint32_t shard, uint64_t at_ms)
     } else if (!was_open || feed->cluster_id != listed->cluster_id ||
                feed->n_replaced != n_replaced) {
         if (was_open) {
-            note_gap(node, feed, NULL, "a shard was replaced");
+            note_replaced(node, feed);
         }
         close_feed(feed);
         feed->shard = shard;
