@@ -165,7 +165,9 @@ static int check_stopped(struct kvctl_shards *shards, const Kv__Shard *entry)
         if (runs) {
             return kvctl_shards_refuse(
                 shards,
-                "the former shard %u still runs at %.200s: stop its nodes first",
+                "the former shard %u still runs at %.200s: stop its nodes first. The repair "
+                "discards its keys. If it has replaced the cluster that you named, do not repair: "
+                "stop the named cluster instead",
                 entry->number,
                 address);
         }

@@ -6,7 +6,7 @@
 
 #define RESTORED                                                                               \
     "shard %u was restored: run `kvctl shard repair ENDPOINTS...` with the endpoints of each " \
-    "shard"
+    "shard. If another cluster has replaced this one, stop this one instead"
 
 static bool is_number(uint32_t shard)
 {
