@@ -566,6 +566,8 @@ static void the_secrets_of_links_are_hashed_and_read_with_care(void **state)
         ((uint8_t *)&links)[counts[i]] = 1;
     }
     ASK(rig, OK, SHARD_SET(1, "mode: 1"));
+    assert_true(state_of(rig)->is_linked);
+    ASK(rig, OK, SHARD_SET(1, "mode: 0"));
     assert_false(state_of(rig)->is_linked);
     ASK(rig, CONDITION_FAILED, SHARD_SET(1, "%s"), changes[0]);
 }
