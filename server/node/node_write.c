@@ -519,13 +519,14 @@ static KV_INLINE bool run(struct kv_node *node,
     }
     if (may_change_table) {
         kv_node_shards_begin_command(node);
+        kv_pubsub_begin_command(node, request);
     }
     kv_node_begin_command(node, request, size);
     is_done = kv_machine_execute(node->machine, request, fn, arg);
     kv_node_end_command(node);
     node->slice.op = NULL;
     if (may_change_table) {
-        kv_pubsub_end_command(node, request);
+        kv_pubsub_end_command(node);
         kv_node_shards_end_command(node);
     }
     return is_done;

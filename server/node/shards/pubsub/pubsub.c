@@ -23,27 +23,35 @@ void kv_pubsub_attach(struct kv_node *node)
     follow_machine(node);
 }
 
-/* A takeover has a revision of its own. */
-static void note_takeover(struct kv_node *node, const Kv__MoveWrite *command)
+/* The command's reply may free the request. */
+void kv_pubsub_begin_command(struct kv_node *node, const Kv__Request *request)
 {
-    Kv__LinkItem item = KV__LINK_ITEM__INIT;
+    const Kv__MoveWrite *write =
+        request->command_case == KV__REQUEST__COMMAND_MOVE_WRITE ? request->move_write : NULL;
     struct kv_piece_head head;
 
-    if (kv_piece_unseal(command->id, command->piece, &head)) {
-        item.revision = kv_machine_revision(node->machine);
-        item.source = command->id->source;
-        item.source_revision = (int64_t)head.revision;
-        kv_backlog_add(node, &item);
-        (void)kv_feeds_defer(node, &item);
+    node->pubsub.source = 0;
+    if (node->shards.has_incoming && write && write->id && write->piece && write->piece->is_final &&
+        kv_piece_unseal(write->id, write->piece, &head)) {
+        node->pubsub.source = write->id->source;
+        node->pubsub.source_revision = (int64_t)head.revision;
     }
 }
 
-void kv_pubsub_end_command(struct kv_node *node, const Kv__Request *request)
+/* A takeover has a revision of its own. */
+void kv_pubsub_end_command(struct kv_node *node)
 {
+    const struct kv_pubsub *pubsub = &node->pubsub;
+    Kv__LinkItem takeover = KV__LINK_ITEM__INIT;
+
     follow_machine(node);
-    if (node->pubsub.backlog && request->command_case == KV__REQUEST__COMMAND_MOVE_WRITE &&
-        node->shards.has_incoming && !kv_machine_shard_table(node->machine)->is_moving) {
-        note_takeover(node, request->move_write);
+    if (pubsub->backlog && pubsub->source != 0 &&
+        !kv_machine_shard_table(node->machine)->is_moving) {
+        takeover.revision = kv_machine_revision(node->machine);
+        takeover.source = pubsub->source;
+        takeover.source_revision = pubsub->source_revision;
+        kv_backlog_add(node, &takeover);
+        (void)kv_feeds_defer(node, &takeover);
     }
 }
 

@@ -13,13 +13,18 @@ struct kv_pubsub {
     size_t n_subscribers;       /* whose names may lie on other shards */
     uint64_t wake_ms;           /* when a feed needs a turn; 0: none does */
     uint64_t n_relayed, n_gaps; /* ever */
+    /* Of the running MoveWrite, if it has a final piece. Otherwise the source is 0. */
+    uint32_t source;
+    int64_t source_revision;
 };
 
 /* --- pubsub.c --- */
 /* The node has another machine. */
 void kv_pubsub_attach(struct kv_node *node);
-/* Follows each command that may have changed the machine's table, before the node takes that. */
-void kv_pubsub_end_command(struct kv_node *node, const Kv__Request *request);
+/* These enclose each command that may change the machine's table. The node takes that afterwards.
+ */
+void kv_pubsub_begin_command(struct kv_node *node, const Kv__Request *request);
+void kv_pubsub_end_command(struct kv_node *node);
 /* Gets each message of a linked shard's log. False: a later turn delivers it. */
 bool kv_pubsub_published(struct kv_node *node, const struct kv_topic_message *message);
 /* Runs in each turn of a shard, while no command is half done. */
