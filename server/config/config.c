@@ -402,6 +402,7 @@ static bool is_printed(const struct kv_option *option, const char *field)
                                         "dynamodb-prefix",
                                         "etcd-metrics",
                                         "http-published-on",
+                                        "link-tls-ca",
                                         "memory-limit",
                                         "redis-socket-access",
                                         "redis-wide",
