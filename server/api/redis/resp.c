@@ -291,7 +291,13 @@ static KV_APART int run_paused(struct resp_conn *resp)
 /* Tells whether the input waits for something that the pipeline does not know. */
 static bool is_held(const struct resp_conn *resp)
 {
-    return resp->client.is_killed || resp->is_leaving || kv_resp_holds_messages(resp);
+    const struct kv_redis_call *paused = resp->paused.call;
+
+    if (resp->client.is_killed || resp->is_leaving) {
+        return true;
+    }
+    return paused ? paused->topics != KV_REDIS_LEAVES_TOPICS && kv_pipeline_has_writes(&resp->conn)
+                  : resp->early.size > 0 && kv_resp_holds_messages(resp);
 }
 
 static bool may_take(const struct resp_conn *resp)

@@ -56,10 +56,19 @@ void kv_resp_push_after(struct resp_conn *resp, uint64_t place)
     resp->cause_place = place;
 }
 
-/* Tells whether a push would precede its cause, or follow a command that has not gone. */
+static bool is_amid_subscribe(const struct resp_conn *resp)
+{
+    const struct kv_redis_call *call = resp->paused.call;
+
+    return call && call->topics == KV_REDIS_SUBSCRIBES && call->options > 0;
+}
+
+/* Tells whether a push would precede its cause, come between the answers of one SUBSCRIBE, or
+ * follow a command that has not gone. */
 static bool would_wait(const struct resp_conn *resp)
 {
     return resp->sync || awaits_cause(resp) || kv_resp_holds_messages(resp) ||
+           is_amid_subscribe(resp) ||
            (kv_pipeline_holds_answers(&resp->conn) && kv_pipeline_has_queued(&resp->conn));
 }
 
@@ -420,6 +429,9 @@ static int subscribe(struct resp_conn *resp,
     if (!batch || kv_pipeline_open_place(&resp->conn, &place) != 0) {
         return KV_NO_MEMORY;
     }
+    if (!is_alone) {
+        resp->held_until = place + 1;
+    }
     if (find(resp, kind, name)) {
         return answer_change(resp, place, kinds[kind].subscribe, &name, count_of(resp, kind));
     }
@@ -515,6 +527,11 @@ int kv_resp_change_topics(struct resp_conn *resp,
     int status = 0;
 
     resp->paused.call = NULL;
+    /* An earlier PUBLISH of this connection must meet the former subscriptions. */
+    if (kv_pipeline_has_writes(&resp->conn)) {
+        kv_resp_pause(resp, &(struct resp_paused){.call = call, .batch = batch});
+        return 0;
+    }
     if (call->topics == KV_REDIS_SUBSCRIBES && call->options == 0) {
         note_trial(resp, call);
     }
@@ -536,6 +553,7 @@ int kv_resp_change_topics(struct resp_conn *resp,
                      : subscribe(resp, kind, *name, call->n_words == 2);
     }
     kv_net_batch_recycle(batch);
+    kv_resp_push_early(resp);
     return status;
 }
 

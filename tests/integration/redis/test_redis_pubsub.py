@@ -202,3 +202,29 @@ def test_a_script_learns_of_subscribers_at_other_nodes(tmp_path):
         for node in leader, home, other:
             with Resp((HOST, node.ports["redis"])) as client:
                 assert decode(client.call("GET", "all")).decode() == "".join(map(str, results))
+
+
+def test_a_change_of_subscriptions_follows_the_earlier_messages(redis, cluster):
+    def talk(address):
+        with Resp(address) as client:
+            client.call("HELLO", 3)
+            client.send(20 * (encode("PUBLISH", "own", "early") + encode("SUBSCRIBE", "own") +
+                              encode("PUBLISH", "own", "heard") + encode("UNSUBSCRIBE", "own")))
+            answers = [client.read() for _ in range(20 * 5)]
+            return [answer for answer in answers if answer[:1] == b">"]
+
+    assert talk((HOST, cluster.leader().ports["redis"])) == talk(redis)
+
+
+@pytest.mark.parametrize("count", [200, 1000])
+def test_no_message_comes_between_the_confirmations_of_a_command(cluster, count):
+    names = [f"busy{n}" for n in range(count)]
+    with cluster.leader().redis() as publisher:
+        for node in 5 * list(cluster.nodes.values()):
+            with node.redis() as client:
+                publisher.send(1500 * encode("PUBLISH", names[0], "text"))
+                client.send(encode("SUBSCRIBE", *names))
+                assert {decode(client.read())[0] for _ in names} == {b"subscribe"}
+                publisher.send(encode("PUBLISH", names[0], "text"))
+                assert decode(client.read())[0] == b"message"
+            assert {publisher.read()[:1] for _ in range(1501)} == {b":"}
