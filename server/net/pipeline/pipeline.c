@@ -209,6 +209,9 @@ static bool is_in_order(const struct kv_pipeline *pipeline,
     if (command->request.op.is_relayed && pipeline->n_writes > pipeline->n_with_terms) {
         return false;
     }
+    if (pipeline->write_window != 0 && pipeline->n_writes >= pipeline->write_window) {
+        return false;
+    }
     return pipeline->n_reads == 0 && !(pipeline->blocks && pipeline->n_writes > 0);
 }
 
@@ -624,6 +627,9 @@ kv_pipeline_receive(struct kv_conn *conn, struct kv_net_answer *answer, struct k
         return;
     }
     pipeline->was_held = command->request.op.was_held;
+    if (pipeline->was_held || pipeline->write_window != 0) {
+        kv_pipeline_adapt_window(pipeline);
+    }
     if (conclude(conn, command, &bytes) != 0) {
         kv_conn_close(conn);
     } else if (command->goes_on || bytes.size == 0) {

@@ -25,6 +25,7 @@ struct kv_pipeline {
     bool awaits_users;                   /* the next command stays unread until a tick */
     bool closes;                         /* when the last answer has left */
     bool was_held;          /* the command that was answered last, as in struct kv_op */
+    uint16_t write_window;  /* so many writes may be unanswered; 0: any number */
     uint32_t group_caution; /* groups are shorter by so many after a refusal */
     uint64_t users_due_ns;  /* no command waits for the users after it; 0: none has waited */
     /* The verdict on the request that was checked last. */
@@ -49,10 +50,12 @@ void kv_pipeline_renew_session(struct kv_conn *conn);
 /* Gives the session back if no write is unanswered. */
 void kv_pipeline_leave_session(struct kv_conn *conn);
 
-/* --- pipeline_relay.c --- */
+/* --- pipeline_shards.c --- */
 /* Marks a new PUBLISH if a link is to take it. */
 void kv_pipeline_choose_relay(struct kv_conn *conn, struct kv_pipeline_command *command);
 /* Relays a PUBLISH that got MOVED from the log. False: that answer stays. */
 bool kv_pipeline_relay_moved(struct kv_conn *conn, struct kv_pipeline_command *command);
+/* Narrows the window after the answer to a held command, and widens it after any other. */
+void kv_pipeline_adapt_window(struct kv_pipeline *pipeline);
 
 #endif

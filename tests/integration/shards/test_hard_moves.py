@@ -7,7 +7,7 @@ import time
 import pytest
 from hash_writers import FIELDS, HashWriters
 from kvcluster import KVBENCH, LONG, STEADY_LEADER, kv, wait_for_count, wait_until
-from resp import decode
+from resp import ask, decode, encode
 from shards import SLOTS, Shards, slot_of
 from shards_kvctl import column, fails, objects, ok
 
@@ -21,9 +21,11 @@ def load(shards, keys, value_size=100):
                     "--prefix=key"], check=True, capture_output=True)
 
 
-@pytest.mark.parametrize("rate, pipeline", [(150, 1), (None, 4)])
+@pytest.mark.parametrize("rate, pipeline", [(150, 1), (None, 4)] + bool(LONG) * [(None, 200)])
 def test_busy_slots_move(tmp_path, rate, pipeline):
-    with Shards(tmp_path, nodes=3 if LONG else 1, options=[STEADY_LEADER], serving=1) as shards:
+    # Three nodes on one host could not apply the deepest pipelines in time, also without a move.
+    nodes = 3 if LONG and pipeline < 200 else 1
+    with Shards(tmp_path, nodes=nodes, options=[STEADY_LEADER], serving=1) as shards:
         load(shards, 400_000 if LONG else 40_000)
         with HashWriters(shards[1].nodes.values(), rate, pipeline) as writers:
             wait_for_count(writers.count, 32, "the writers run")
@@ -63,6 +65,17 @@ def test_each_node_slows_only_writes_to_leaving_slots_and_only_for_a_live_mover(
         wait_until(lambda: not move.source.state().move.HasField("pace"), "the pace expires")
         for node in sorted(move.source.nodes.values(), key=move.source.followers().count):
             assert not holds(node, "INCR", "a")
+
+
+def test_a_slowed_pipeline_waits_in_its_input(tmp_path):
+    with Shards(tmp_path, serving=1) as shards, shards[1].leader().redis() as client:
+        move = shards.begin_move([slot_of("a")], 2)
+        move.step(move.source, pace=kv.MovePace(lag=77, write_rate=10))
+        ask(client, 3 * [("INCR", "a")])
+        client.send(3000 * encode("INCR", "a"))
+        assert [decode(client.read()) for _ in range(3000)] == list(range(4, 3004))
+        # The pace lasts for 2 s. A pipeline that is held at once would also be released at once.
+        assert 0 < shards[1].leader().metrics()["kvd_shard_held_total"] < 500
 
 
 @pytest.mark.parametrize("is_fenced", [False, True])

@@ -1,9 +1,11 @@
-/* Which PUBLISH a link takes to its shard (docs/internals/shards/pubsub.md). A connection has
- * either relayed messages or other commands under way, which keeps its order. */
+/* The rules that a shard adds to the order of a pipeline. */
+#include "common/math/min_max.h"
 #include "proto/bytes.h"
 #include "server/machine/commands/shards/slots.h"
 #include "server/net/pipeline/pipeline.h"
 
+/* A connection has either relayed messages or other commands under way, which keeps its order
+ * (docs/internals/shards/pubsub.md). */
 #define RELAY_TERMS UINT64_MAX
 
 static bool may_relay(const struct kv_conn *conn, const Kv__Request *request)
@@ -55,4 +57,14 @@ bool kv_pipeline_relay_moved(struct kv_conn *conn, struct kv_pipeline_command *c
         kv_pipeline_follow_up(conn, command, next);
     }
     return next != NULL;
+}
+
+/* A hold has a time limit, so holds alone would let a deep pipeline outrun a move. */
+void kv_pipeline_adapt_window(struct kv_pipeline *pipeline)
+{
+    if (pipeline->was_held) {
+        pipeline->write_window = (uint16_t)kv_max_u64(pipeline->n_writes / 2, 1);
+    } else if (++pipeline->write_window == KV_CONNECTION_REQUESTS_MAX) {
+        pipeline->write_window = 0;
+    }
 }
