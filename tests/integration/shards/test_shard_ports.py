@@ -6,9 +6,12 @@ import pymemcache
 import pytest
 
 from aws_clients import boto
+from etcdapi import Etcd, grpc, pb
 from etcdctl import Etcdctl
 from kvcluster import HOST, wait_until
+from shard_backups import repair, replace, save
 from shards import Shards
+from shards_kvctl import ok
 
 pytestmark = pytest.mark.cluster(kind=Shards)
 HOME_ONLY = "only home keys, on shard 1"
@@ -42,6 +45,20 @@ def test_etcd_refuses_other_keys_also_where_their_slot_is(cluster):
         assert etcdctl.json("endpoint health")[0]["health"]
     for words in "get home/a", "lease grant 10":
         assert "connect to a node of that shard" in Etcdctl([port(cluster[2])]).error(words)
+
+
+def test_an_etcd_watch_may_try_again_until_its_shard_is_repaired(tmp_path):
+    def watch():
+        with Etcd(port(shards[1])) as etcd, etcd.stream("Watch") as stream:
+            stream.send(create_request=pb.WatchCreateRequest(key=b"home/a"))
+            return stream.receive()
+
+    with Shards(tmp_path) as shards:
+        replace(shards, 1, save(shards, tmp_path), "--shard", 1)
+        with pytest.raises(grpc.RpcError, match="(?s)UNAVAILABLE.*shard repair"):
+            watch()
+        ok(shards, *repair(shards))
+        assert not watch().canceled
 
 
 def test_memcached(cluster):

@@ -47,7 +47,7 @@ def etcd_writer(prefix):
 
 
 def etcd_watch(key):
-    """Resumes after its last event, as etcd's client does. Only a cancellation makes it read."""
+    """Resumes after its last event, as etcd's client does. Only a compaction makes it read."""
     from etcdapi import grpc, pb
 
     etcd, revision = connect_etcd(PORTS[1], None), None
@@ -64,7 +64,7 @@ def etcd_watch(key):
                     for event in response.events:
                         revision = event.kv.mod_revision
                         note("event", revision, event.kv.version, event.kv.value.decode())
-            assert response.compact_revision or "shard repair" in response.cancel_reason, response
+            assert response.compact_revision, response
             revision = None
         except grpc.RpcError as error:
             note("refused", error.details())

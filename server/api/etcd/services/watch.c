@@ -238,11 +238,12 @@ static void end_if_idle(struct kv_net_call *call)
     }
 }
 
-/* Returns whether another node could serve the watch. */
+/* Returns whether another node could serve the watch, or this one after the repair of its shard. */
 static bool is_fault_of_node(Kv__Code code)
 {
     return code == KV__CODE__NO_LEADER || code == KV__CODE__SHUTTING_DOWN ||
-           code == KV__CODE__NOT_MEMBER || code == KV__CODE__DEADLINE || code == KV__CODE__CORRUPT;
+           code == KV__CODE__NOT_MEMBER || code == KV__CODE__DEADLINE ||
+           code == KV__CODE__CORRUPT || code == KV__CODE__MOVED;
 }
 
 /* etcd gives these two reasons as printed gRPC errors, and clients match them. */
