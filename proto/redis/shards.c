@@ -1,6 +1,7 @@
 #include "proto/redis/shards.h"
 
 #include "proto/redis/data/elements.h"
+#include "proto/shards/link.h"
 #include "proto/shards/route.h"
 
 #include <stdio.h>
@@ -78,10 +79,8 @@ static void
 write_down(const struct kv_redis_map *map, const Kv__Hint *hint, struct kv_redis_out *out)
 {
     if (map->needs_repair) {
-        kv_redis_write_error(out,
-                             CLUSTERDOWN "shard %u was restored: run kvctl shard repair; but stop "
-                                         "its nodes if their log says that it was replaced",
-                             map->number);
+        kv_redis_write_error(
+            out, CLUSTERDOWN "shard %u %s", map->number, kv_shard_stop_text(map->is_replaced));
     } else if (map->number == 0 && map->n_shards == 0) {
         kv_redis_write_error(
             out,

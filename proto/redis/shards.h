@@ -12,7 +12,7 @@
 struct kv_redis_map {
     const void *table; /* NULL: the cluster has no shards, and the other fields are zero */
     uint32_t number;   /* of this shard; 0: it has none */
-    bool needs_repair;
+    bool needs_repair, is_replaced;
     bool shares_messages; /* plain pub/sub spans the shards */
     const struct kv_homes *homes;
     const uint8_t *states; /* of KV_ALL_SLOTS */

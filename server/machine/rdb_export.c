@@ -494,9 +494,9 @@ int kv_rdb_export_next(struct kv_rdb_export *rdb,
     if (store->shards && store->shards->table->needs_repair) {
         return kv_error_set(ret_error,
                             KV_CONDITION_FAILED,
-                            "shard %" PRIu32
-                            " was restored, and serves no key: run kvctl shard repair first",
-                            store->shards->table->number);
+                            "shard %" PRIu32 " serves no key, because it %s",
+                            store->shards->table->number,
+                            kv_shard_stop_text(store->shards->table->is_replaced));
     }
     rdb->machine = machine;
     rdb->n_steps = 0;

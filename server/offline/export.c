@@ -7,6 +7,7 @@
 #include "server/machine/commands/shards/slots.h"
 #include "server/machine/machine.h"
 #include "server/machine/rdb_export.h"
+#include "server/machine/state/internal.h"
 #include "server/offline/backup.h"
 #include "server/offline/read_only.h"
 #include "server/offline/state.h"
@@ -517,13 +518,25 @@ static bool put_head(struct export *export, bool with_libraries)
 
 /* ---------------------------------------------------------------- all of it */
 
+/* A replaced shard may have acknowledged writes that its successor lacks. */
+static void show_replaced_keys(struct kv_shards *shards)
+{
+    struct kv_shard_table *table = kv_shard_table_copy(shards->table);
+
+    table->needs_repair = table->is_replaced = false;
+    kv_shards_commit(shards, table);
+    (void)fprintf(stderr, "kvd export: this shard was replaced; these are its last keys\n");
+}
+
 /* The keys of a fenced slot may be in no shard's export. */
-static int check_shard(const struct kv_machine *machine, struct kv_error *ret_error)
+static int check_shard(struct kv_machine *machine, struct kv_error *ret_error)
 {
     const struct kv_shards *shards = kv_machine_shards(machine);
     const uint64_t n_fenced = shards ? shards->by_state[KV__SLOT_STATE__SLOT_FENCED].keys : 0;
 
-    if (shards && shards->table->needs_repair) {
+    if (shards && shards->table->is_replaced) {
+        show_replaced_keys(machine->store.shards);
+    } else if (shards && shards->table->needs_repair) {
         return kv_error_set(
             ret_error,
             KV_CONDITION_FAILED,

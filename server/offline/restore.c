@@ -164,6 +164,9 @@ void kv_restore_tell_repair(uint32_t shard)
             "    kvctl shard repair ENDPOINTS...\n"
             "with one argument for each shard that there is now, also if this is the only one.\n",
             shard);
+        fflush(stdout);
+        fprintf(stderr,
+                "If slots have moved to it since the backup, add --from with the backup set.\n");
     }
 }
 

@@ -184,7 +184,7 @@ int kv_saved_slots_fence(struct kv_saved_slots *saved,
     table = kv_shard_table_copy(store->shards->table);
     table->mode = KV__SHARD_MODE__SHARDS_ON;
     table->number = move->id->source;
-    table->needs_repair = false;
+    table->needs_repair = table->is_replaced = false;
     memset(table->states, KV__SLOT_STATE__SLOT_AWAY, sizeof table->states);
     kv_shards_commit(store->shards, table);
     kv_shards_set_states(store->shards, &moves->slots, KV__SLOT_STATE__SLOT_FENCED, 0);

@@ -290,6 +290,8 @@ void kv_state_print_shard(const struct kv_machine *machine, const char *prefix, 
                       kv_slot_set_count(&table->served) -
                           kv_shard_table_serves(table, KV_HOME_SLOT),
                       kv_shards_hidden(kv_machine_shards(machine)).keys,
-                      table->needs_repair ? ", needs kvctl shard repair" : "");
+                      table->is_replaced    ? ", was replaced"
+                      : table->needs_repair ? ", needs kvctl shard repair"
+                                            : "");
     }
 }

@@ -7,6 +7,7 @@
 #include "client/kvctl/config/config.h"
 #include "client/lib/blocking.h"
 #include "common/text/spelling.h"
+#include "proto/shards/link.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -603,6 +604,27 @@ int kvctl_run_status(struct kvctl *kvctl)
     return for_each_endpoint(kvctl, status_of);
 }
 
+/* A restored shard gets only a warning: scripts wait for its health before they repair it. */
+static int check_shard(struct kvctl *kvctl,
+                       struct kv_client *client,
+                       const char *who,
+                       struct kv_error *ret_error)
+{
+    const struct kv_call_options options = kvctl_call_options(kvctl);
+    Kv__Reply *reply = NULL;
+    const bool is_stopped =
+        kvctl_ask_shard(client, &options, &reply, ret_error) == 0 && reply->shard_get->needs_repair;
+    int status = 0;
+
+    if (is_stopped && reply->shard_get->is_replaced) {
+        status = kv_error_set(ret_error, KV_MOVED, "this shard %s", kv_shard_stop_text(true));
+    } else if (is_stopped) {
+        kvctl_print_line(kvctl->err, "%s: warning: this shard %s", who, kv_shard_stop_text(false));
+    }
+    kv_reply_free(reply);
+    return status;
+}
+
 static int health_of(struct kvctl *kvctl,
                      struct kvctl_out *out,
                      const char *endpoint,
@@ -614,7 +636,8 @@ static int health_of(struct kvctl *kvctl,
 
     /* Any read will do: that it is answered shows a majority. */
     source.client = client;
-    if (kvctl_fetch_revision(&source, &revision, &error) < 0) {
+    if (kvctl_fetch_revision(&source, &revision, &error) < 0 ||
+        check_shard(kvctl, client, endpoint, &error) < 0) {
         return print_endpoint_error(kvctl, out, endpoint, &error);
     }
     if (out->format == KVCTL_JSON) {

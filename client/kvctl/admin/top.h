@@ -28,7 +28,7 @@ struct kvctl_top_shard {
     char leader[280];
     unsigned n_slots; /* that it serves, without the home slot */
     unsigned n_reachable;
-    bool needs_repair;
+    bool needs_repair, is_replaced;
     double requests_per_s; /* at its leader; -1: not known yet */
     double changes_per_s;  /* likewise */
     /* Of the node that answered last. */

@@ -162,7 +162,8 @@ name_text(const Kv__Usage *row, const char *of_none, char text[KV_BUSY_PREFIX_BY
 
 static const char *leader_text(const struct kvctl_top_shard *shard)
 {
-    return shard->needs_repair     ? "needs shard repair"
+    return shard->is_replaced      ? "was replaced"
+           : shard->needs_repair   ? "needs shard repair"
            : shard->self.leader_id ? shard->leader
                                    : "none";
 }

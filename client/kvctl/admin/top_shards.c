@@ -70,6 +70,7 @@ static void on_state(void *arg, int status, const Kv__Reply *reply, const struct
     shard->self = *state->self;
     shard->self.members = NULL;
     shard->needs_repair = state->needs_repair;
+    shard->is_replaced = state->is_replaced;
     shard->n_slots = shard->n_reachable = 0;
     for (size_t i = 0; i < state->states.len && i < KV_SLOTS; i++) {
         shard->n_slots += kv_slot_is_served(state->states.data[i]);

@@ -133,7 +133,10 @@ read_list(struct kvctl *kvctl, uint32_t shard, struct round *round, struct kv_er
     if (status == 0 && reply->shard_get->needs_repair) {
         /* Its list may name shards that still run elsewhere. */
         status =
-            kv_error_set(ret_error, KV_CONDITION_FAILED, "It needs `kvctl shard repair` first");
+            kv_error_set(ret_error,
+                         KV_CONDITION_FAILED,
+                         reply->shard_get->is_replaced ? "Another cluster has replaced it"
+                                                       : "It needs `kvctl shard repair` first");
     } else if (status == 0 && reply->shard_get->self && reply->shard_get->map) {
         const Kv__ShardMap *map = reply->shard_get->map;
 

@@ -140,6 +140,13 @@ static int meet(struct kvctl_shards *shards, const char *argument, bool takes_em
                 n);
         }
     }
+    if (state->is_replaced) {
+        kvctl_shards_note(
+            shards,
+            "warning: shard %u at %.200s was replaced, and lacks the writes of its successor",
+            shard,
+            endpoints);
+    }
     kvctl_shards_adopt(shards, shard);
     shards->states.of[shard] = takes_empty ? NULL : state;
     return 0;

@@ -1,12 +1,21 @@
 /* The states of all shards. They are read one after the other, so they are not of one moment. */
 #include "client/kvctl/cli/login.h"
 #include "client/kvctl/shards/shards.h"
+#include "proto/shards/link.h"
 
 #include <string.h>
 
-#define RESTORED                                                                               \
-    "shard %u was restored: run `kvctl shard repair ENDPOINTS...` with the endpoints of each " \
-    "shard. If another cluster has replaced this one, stop this one instead"
+static int refuse_stopped(struct kvctl_shards *shards, const Kv__ShardState *state, uint32_t shard)
+{
+    return kvctl_shards_refuse(
+        shards,
+        "shard %u %s",
+        shard,
+        state->is_replaced
+            ? kv_shard_stop_text(true)
+            : "was restored: run `kvctl shard repair ENDPOINTS...` with the endpoints of each "
+              "shard. If another cluster has replaced this one, stop this one instead");
+}
 
 static bool is_number(uint32_t shard)
 {
@@ -113,7 +122,7 @@ static int find(struct kvctl_shards *shards)
                                    shards->kvctl->endpoints);
     }
     if (state->needs_repair) {
-        return kvctl_shards_refuse(shards, RESTORED, state->self->number);
+        return refuse_stopped(shards, state, state->self->number);
     }
     shards->sharded_id = state->sharded_id;
     for (size_t i = 0; i < state->map->n_shards; i++) {
@@ -177,7 +186,7 @@ int kvctl_shards_check(struct kvctl_shards *shards, uint32_t shard)
     if (state->needs_repair || !shards->listed[shard] ||
         state->self->cluster_id != shards->listed[shard]->cluster_id ||
         (shard == KV_HOME_SHARD && !kvctl_claims(&shards->states, shard, KV_HOME_SLOT))) {
-        return kvctl_shards_refuse(shards, RESTORED, shard);
+        return refuse_stopped(shards, state, shard);
     }
     return 0;
 }

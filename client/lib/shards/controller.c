@@ -3,6 +3,7 @@
 #include "common/limits.h"
 #include "common/math/min_max.h"
 #include "proto/bytes.h"
+#include "proto/shards/link.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -421,7 +422,7 @@ static int on_state(struct kv_controller *controller,
     }
     if (state->needs_repair) {
         return kv_error_set(
-            ret_error, KV_CONDITION_FAILED, "it was restored: run kvctl shard repair");
+            ret_error, KV_CONDITION_FAILED, "it %s", kv_shard_stop_text(state->is_replaced));
     }
     for (unsigned n = 1; n <= KV_SHARDS_MAX; n++) {
         const Kv__ShardState *other = controller->shards[n].state;

@@ -4,6 +4,7 @@
 #include "common/limits.h"
 #include "common/math/min_max.h"
 #include "proto/bytes.h"
+#include "proto/shards/link.h"
 
 #include <stdlib.h>
 
@@ -209,8 +210,9 @@ static int check_shard(const Kv__ShardState *state, uint32_t number, struct kv_e
     if (state->needs_repair) {
         return kv_error_set(ret_error,
                             KV_CONDITION_FAILED,
-                            "shard %u was restored: run kvctl shard repair",
-                            number);
+                            "shard %u %s",
+                            number,
+                            kv_shard_stop_text(state->is_replaced));
     }
     return 0;
 }

@@ -2,6 +2,7 @@
 #include "client/lib/core/keeper.h"
 #include "client/lib/shards/router_internal.h"
 #include "common/format.h"
+#include "proto/shards/link.h"
 #include "tls/crypto.h"
 
 #include <inttypes.h>
@@ -378,7 +379,7 @@ take_map(struct kv_router *router, const Kv__ShardState *state, struct kv_error 
     /* The map of a backup would lead the clients of a copy to the original shards. */
     if (state->needs_repair) {
         return kv_error_set(
-            ret_error, KV_MOVED, "this shard was restored: run `kvctl shard repair`");
+            ret_error, KV_MOVED, "this shard %s", kv_shard_stop_text(state->is_replaced));
     }
     if (!state->map || state->map->owners.len != KV_SLOTS ||
         kv_homes_of(state->home_prefixes, state->n_home_prefixes, &homes, NULL) < 0) {

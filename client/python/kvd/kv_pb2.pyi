@@ -3379,13 +3379,14 @@ class ShardSpace(_message.Message):
     def __init__(self, limit: _Optional[int] = ..., held: _Optional[int] = ..., keys: _Optional[int] = ..., evictable: _Optional[int] = ...) -> None: ...
 
 class ShardState(_message.Message):
-    __slots__ = ["controller_ago_ms", "counting", "handovers", "hidden_keys", "home_prefixes", "is_linked", "link_secrets", "machine_version", "map", "mode", "move", "needs_repair", "records", "self", "sharded_id", "slot_bytes", "slot_keys", "slot_leased_keys", "space", "states"]
+    __slots__ = ["controller_ago_ms", "counting", "handovers", "hidden_keys", "home_prefixes", "is_linked", "is_replaced", "link_secrets", "machine_version", "map", "mode", "move", "needs_repair", "records", "self", "sharded_id", "slot_bytes", "slot_keys", "slot_leased_keys", "space", "states"]
     CONTROLLER_AGO_MS_FIELD_NUMBER: _ClassVar[int]
     COUNTING_FIELD_NUMBER: _ClassVar[int]
     HANDOVERS_FIELD_NUMBER: _ClassVar[int]
     HIDDEN_KEYS_FIELD_NUMBER: _ClassVar[int]
     HOME_PREFIXES_FIELD_NUMBER: _ClassVar[int]
     IS_LINKED_FIELD_NUMBER: _ClassVar[int]
+    IS_REPLACED_FIELD_NUMBER: _ClassVar[int]
     LINK_SECRETS_FIELD_NUMBER: _ClassVar[int]
     MACHINE_VERSION_FIELD_NUMBER: _ClassVar[int]
     MAP_FIELD_NUMBER: _ClassVar[int]
@@ -3406,6 +3407,7 @@ class ShardState(_message.Message):
     hidden_keys: int
     home_prefixes: _containers.RepeatedScalarFieldContainer[bytes]
     is_linked: bool
+    is_replaced: bool
     link_secrets: bytes
     machine_version: int
     map: ShardMap
@@ -3420,7 +3422,7 @@ class ShardState(_message.Message):
     slot_leased_keys: _containers.RepeatedScalarFieldContainer[int]
     space: ShardSpace
     states: bytes
-    def __init__(_self, mode: _Optional[_Union[ShardMode, str]] = ..., sharded_id: _Optional[int] = ..., self: _Optional[_Union[Shard, _Mapping]] = ..., home_prefixes: _Optional[_Iterable[bytes]] = ..., states: _Optional[bytes] = ..., map: _Optional[_Union[ShardMap, _Mapping]] = ..., move: _Optional[_Union[Move, _Mapping]] = ..., records: _Optional[_Iterable[_Union[MoveRecord, _Mapping]]] = ..., handovers: _Optional[int] = ..., needs_repair: _Optional[bool] = ..., counting: _Optional[bool] = ..., hidden_keys: _Optional[int] = ..., controller_ago_ms: _Optional[int] = ..., machine_version: _Optional[int] = ..., slot_keys: _Optional[_Iterable[int]] = ..., slot_bytes: _Optional[_Iterable[int]] = ..., slot_leased_keys: _Optional[_Iterable[int]] = ..., is_linked: _Optional[bool] = ..., link_secrets: _Optional[bytes] = ..., space: _Optional[_Union[ShardSpace, _Mapping]] = ...) -> None: ...
+    def __init__(_self, mode: _Optional[_Union[ShardMode, str]] = ..., sharded_id: _Optional[int] = ..., self: _Optional[_Union[Shard, _Mapping]] = ..., home_prefixes: _Optional[_Iterable[bytes]] = ..., states: _Optional[bytes] = ..., map: _Optional[_Union[ShardMap, _Mapping]] = ..., move: _Optional[_Union[Move, _Mapping]] = ..., records: _Optional[_Iterable[_Union[MoveRecord, _Mapping]]] = ..., handovers: _Optional[int] = ..., needs_repair: _Optional[bool] = ..., counting: _Optional[bool] = ..., hidden_keys: _Optional[int] = ..., controller_ago_ms: _Optional[int] = ..., machine_version: _Optional[int] = ..., slot_keys: _Optional[_Iterable[int]] = ..., slot_bytes: _Optional[_Iterable[int]] = ..., slot_leased_keys: _Optional[_Iterable[int]] = ..., is_linked: _Optional[bool] = ..., link_secrets: _Optional[bytes] = ..., space: _Optional[_Union[ShardSpace, _Mapping]] = ..., is_replaced: _Optional[bool] = ...) -> None: ...
 
 class SnapshotNow(_message.Message):
     __slots__ = []

@@ -65,6 +65,7 @@ static struct kv_redis_map hold_map(void *arg)
     return (struct kv_redis_map){.table = table,
                                  .number = table->number,
                                  .needs_repair = table->needs_repair,
+                                 .is_replaced = table->is_replaced,
                                  .shares_messages = kv_slots_share_messages(table),
                                  .homes = &table->homes,
                                  .states = table->states,

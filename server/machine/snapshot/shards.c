@@ -55,6 +55,7 @@ static struct kv_shard_table *table_of(const Kv__ShardState *state)
     table->sharded_id = state->sharded_id;
     table->number = state->self->number;
     table->needs_repair = state->needs_repair;
+    table->is_replaced = state->is_replaced;
     table->is_linked = state->is_linked;
     memcpy(table->states, state->states.data, KV_ALL_SLOTS);
     memcpy(table->owners, state->map->owners.data, KV_SLOTS);

@@ -84,6 +84,7 @@ def test_the_only_shard_waits_for_repair(tmp_path):
         lease = shards[1].must(lease_grant=kv.LeaseGrant(ttl_ms=60000)).lease_grant.lease_id
         ok(shards, "snapshot", "save", tmp_path / "file")
         replace(shards, 1, tmp_path / "file")
+        assert "warning: this shard was restored" in fails(0, shards, "health")
         with shards[1].leader().redis() as client:
             for line in ("get key1", "set key1 1", "del home/a", "blpop l 0", "scan 0", "keys *",
                          "dbsize", "randomkey", "flushall", "publish c m", "subscribe c",

@@ -16,6 +16,7 @@ from certs import Authority
 from kvcluster import HELLO_REPLY, HOST, KVD, LONG, PATIENCE_S, REPLY, Client, kv, wait_until
 from kvctl_process import Staying
 from resp import decode
+from shard_backups import kvd
 from shards import Shard, Shards
 from shards_kvctl import fails, objects, ok, turn_users_on
 
@@ -251,6 +252,15 @@ def test_a_replaced_shard_acknowledges_nothing_after_its_start(tmp_path, nodes, 
         assert former.leader().put(key).code == kv.MOVED
         assert former.state().needs_repair and former.state().hidden_keys == 1
         assert shards[2].leader().put(key).code == kv.OK
+        assert former.leader().call(snapshot_now={}).code == kv.OK
+        leader = former.leader()
+        leader.kill()
+        assert '"old"' in kvd("export", leader.directory).stdout
+        former.heal()
+        for words in ["health"], ["shard", "list"], ["get", "a", "--timeout=1s"]:
+            result = former.kvctl(*words)
+            said = result.stdout + result.stderr
+            assert result.returncode != 0 and "was replaced" in said and "repair" not in said
 
         shards[2].nodes[1].kill()
         shards[2] = former
@@ -267,6 +277,7 @@ def test_a_running_shard_stops_when_it_is_told(shards):
         client.send(f"blpop {shards.key_on(2)} 0\r\n".encode())
         assert change(shards[1], link_replaced=ids[0]) == kv.OK
         assert client.read().startswith(b"-CLUSTERDOWN")
+        assert b"shard 2 was replaced" in client.call("get", "a")
     with link_to(shards[1].leader(), secret, ids) as link:
         assert link.call(link_read={}).code == kv.PERMISSION
         for other in range(1, 129):

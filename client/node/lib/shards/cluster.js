@@ -318,6 +318,7 @@ class Cluster {
       [this.isSharded, this.map, this.#plain, this.#shardedId] = [false, null, source, 0n];
       return '';
     }
+    if (state.isReplaced) return 'the shard that answered was replaced: stop its nodes, and use other endpoints';
     // The map of a backup would lead the clients of a copy to the original shards.
     if (state.needsRepair) return 'the shard that answered was restored: run kvctl shard repair';
     if (state.mode !== 'SHARDS_ON' || !map.shards.has(HOME_SHARD)) {

@@ -314,6 +314,8 @@ class Cluster:
         if state.mode != pb.SHARDS_ON and source is self.session_of(slots.HOME):
             self.is_sharded, self.map, self._plain, self._sharded_id = False, None, source, 0
             return ""
+        if state.is_replaced:
+            return "the shard that answered was replaced: stop its nodes, and use other endpoints"
         # The map of a backup would lead the clients of a copy to the original shards.
         if state.needs_repair:
             return "the shard that answered was restored: run kvctl shard repair"

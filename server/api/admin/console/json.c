@@ -114,6 +114,7 @@ int kv_console_json_shards(struct kv_buf *to, const Kv__ShardState *state)
     kv_json_end_array(&writer);
     kv_json_put_uint(&writer, "unknown_slots", n_slots[0]);
     kv_json_put_bool(&writer, "needs_repair", state->needs_repair);
+    kv_json_put_bool(&writer, "is_replaced", state->is_replaced);
     kv_json_put_uint(&writer, "controller_ago_ms", state->controller_ago_ms);
     kv_json_end_object(&writer);
     return writer.status;

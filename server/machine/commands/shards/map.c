@@ -523,7 +523,7 @@ static int repair(struct kv_machine *machine, ProtobufCBinaryData slots, struct 
         gains |= owns && is_foreign(table->states[slot]);
         table->states[slot] = owns ? KV__SLOT_STATE__SLOT_OWNED : KV__SLOT_STATE__SLOT_AWAY;
     }
-    table->needs_repair = false;
+    table->needs_repair = table->is_replaced = false;
     shards->handovers += memcmp(table->states, shards->table->states, sizeof table->states) != 0;
     kv_shards_commit(shards, table);
     kv_move_abandon(machine);
@@ -574,8 +574,9 @@ static int set_links(struct kv_shards *shards, const Kv__ShardSet *set, struct k
     if (shards->table->needs_repair) {
         return kv_error_set(ret_error,
                             KV_CONDITION_FAILED,
-                            "shard %u cannot have links yet: run kvctl shard repair first",
-                            set->shard);
+                            "shard %u %s",
+                            set->shard,
+                            kv_shard_stop_text(shards->table->is_replaced));
     }
     table = kv_shard_table_copy(shards->table);
     if (!change_links(table, set)) {
@@ -598,8 +599,8 @@ static void fence(struct kv_machine *machine, const struct kv_link_secret *secre
         kv_link_has_secret(&shards->table->links.secrets, secret)) {
         struct kv_shard_table *table = kv_shard_table_copy(shards->table);
 
-        table->needs_repair = true;
         kv_shard_table_unlink(table);
+        table->needs_repair = table->is_replaced = true;
         kv_shards_commit(shards, table);
         kv_wait_end_moved(machine);
     }

@@ -57,8 +57,11 @@ int kv_move_check_shard(const struct kv_store *store,
     const int status = check_identity(store, id, shard, ret_error);
 
     if (status == 0 && store->shards->table->needs_repair) {
-        return kv_error_set(
-            ret_error, KV_CONDITION_FAILED, "shard %u was restored: run kvctl shard repair", shard);
+        return kv_error_set(ret_error,
+                            KV_CONDITION_FAILED,
+                            "shard %u %s",
+                            shard,
+                            kv_shard_stop_text(store->shards->table->is_replaced));
     }
     return status;
 }

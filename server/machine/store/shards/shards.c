@@ -225,6 +225,7 @@ void kv_shards_describe(const struct kv_shards *shards, struct kv_shards_message
     state->map->owners = kv_proto_of(table->owners, sizeof table->owners);
     state->handovers = shards->handovers;
     state->needs_repair = table->needs_repair;
+    state->is_replaced = table->is_replaced;
     state->is_linked = table->is_linked;
     state->counting = shards->cursor != NULL;
     state->hidden_keys = kv_shards_hidden(shards).keys;

@@ -69,13 +69,15 @@ void kv_shard_table_set_list(struct kv_shard_table *table, Kv__Shard **shards, s
 
 void kv_shard_table_unlink(struct kv_shard_table *table)
 {
-    table->is_linked = false;
+    table->is_linked = table->is_replaced = false;
     memset(&table->links, 0, sizeof table->links);
 }
 
 static uint64_t hash_of(const struct kv_shard_table *table)
 {
-    const uint8_t identity[] = {(uint8_t)table->mode, (uint8_t)table->number, table->needs_repair};
+    const uint8_t identity[] = {(uint8_t)table->mode,
+                                (uint8_t)table->number,
+                                (uint8_t)(table->needs_repair + table->is_replaced)};
     const struct kv_slice links = kv_link_state_bytes(&table->links);
     uint64_t hash = XXH3_64bits_withSeed(identity, sizeof identity, table->sharded_id);
 
@@ -161,7 +163,11 @@ int kv_shard_table_moved(const struct kv_shard_table *table,
     if (table->sharded_id == 0) {
         why = "this cluster is no shard yet: run kvctl shard init, or kvctl shard add";
     } else if (table->needs_repair) {
-        why = "this shard was restored: run kvctl shard repair";
+        return kv_error_set(ret_error,
+                            KV_MOVED,
+                            "slot %u is not served here, and this shard %s",
+                            slot,
+                            kv_shard_stop_text(table->is_replaced));
     }
     return kv_error_set(ret_error, KV_MOVED, "slot %u is not served here, and %s", slot, why);
 }
@@ -214,7 +220,8 @@ bool kv_shard_table_is_sound(const struct kv_shard_table *table)
                                          : table->is_linked) {
         return false;
     }
-    return table->number <= (table->sharded_id != 0 ? KV_SHARDS_MAX : 0) &&
+    return table->is_replaced <= table->needs_repair &&
+           table->number <= (table->sharded_id != 0 ? KV_SHARDS_MAX : 0) &&
            (home == KV__SLOT_STATE__SLOT_AWAY ||
             (home == KV__SLOT_STATE__SLOT_OWNED && table->number == KV_HOME_SHARD)) &&
            (table->mode == KV__SHARD_MODE__SHARDS_ON ||

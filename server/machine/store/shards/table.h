@@ -13,7 +13,8 @@ struct kv_shard_table {
     uint64_t sharded_id; /* 0: the cluster waits to become a shard */
     uint32_t number;     /* 0: likewise, or it has left */
     bool needs_repair;
-    bool is_linked; /* its nodes exchange plain messages with the other shards */
+    bool is_replaced; /* why it needs one; otherwise it was restored */
+    bool is_linked;   /* its nodes exchange plain messages with the other shards */
     struct kv_homes homes;
     uint8_t states[KV_ALL_SLOTS]; /* Kv__SlotState */
     struct kv_link_state links;

@@ -44,7 +44,8 @@ function movesOf(shards) {
     });
 }
 
-export function showShards(status, {shards, unknown_slots: unknown, needs_repair: needsRepair, controller_ago_ms: agoMs}) {
+export function showShards(status, {shards, unknown_slots: unknown, needs_repair: needsRepair, is_replaced: isReplaced,
+                                    controller_ago_ms: agoMs}) {
     const sum = name => shards.reduce((total, {shard}) => total + Number(shard[name]), 0);
 
     byId("shards-total").textContent = `${countText(sum("keys"))} keys, ${sizeText(sum("bytes"))}`;
@@ -52,7 +53,8 @@ export function showShards(status, {shards, unknown_slots: unknown, needs_repair
     byId("moves").textContent = movesOf(shards.map(entry => entry.shard)).join(" ");
     byId("shards-trouble").textContent = [
         !status.shard && "This cluster is no shard now: kvctl shard add makes it one.",
-        needsRepair && "This shard was restored, and serves nothing until kvctl shard repair.",
+        isReplaced && "Another cluster has replaced this shard, which serves nothing: stop its nodes.",
+        needsRepair && !isReplaced && "This shard was restored, and serves nothing until kvctl shard repair.",
         status.shard && unknown > 0 && `The map lacks the owner of ${countText(unknown)} slots: see kvctl shard list.`,
         shards.length > 1 && agoMs > CONTROLLER_SILENT_MS &&
             `No controller has reported for ${durationText(agoMs)}, so the other rows may be old: run kvctl shard controller.`,
