@@ -566,7 +566,8 @@ bool kv_pipeline_waits_for_users(struct kv_conn *conn)
     if (pipeline->users_due_ns == 0) {
         pipeline->users_due_ns = conn->thread->now_ns + USERS_WAIT_MS * UINT64_C(1000000);
     }
-    pipeline->awaits_users = conn->thread->now_ns < pipeline->users_due_ns;
+    pipeline->awaits_users =
+        conn->thread->now_ns < pipeline->users_due_ns && !kv_pipeline_shard_is_down(conn);
     if (pipeline->awaits_users) {
         kv_net_thread_tick_fast(conn->thread);
     }

@@ -55,6 +55,8 @@ void kv_pipeline_leave_session(struct kv_conn *conn);
 void kv_pipeline_choose_relay(struct kv_conn *conn, struct kv_pipeline_command *command);
 /* Relays a PUBLISH that got MOVED from the log. False: that answer stays. */
 bool kv_pipeline_relay_moved(struct kv_conn *conn, struct kv_pipeline_command *command);
+/* Tells whether this starting node is of a shard, and has found no leader in time. */
+bool kv_pipeline_shard_is_down(struct kv_conn *conn);
 /* Narrows the window after the answer to a held command, and widens it after any other. */
 void kv_pipeline_adapt_window(struct kv_pipeline *pipeline);
 

@@ -1,4 +1,4 @@
-/* The rules that a shard adds to the order of a pipeline. */
+/* The rules that a shard adds to a pipeline. */
 #include "common/math/min_max.h"
 #include "proto/bytes.h"
 #include "server/machine/commands/shards/slots.h"
@@ -7,6 +7,8 @@
 /* A connection has either relayed messages or other commands under way, which keeps its order
  * (docs/internals/shards/pubsub.md). */
 #define RELAY_TERMS UINT64_MAX
+
+enum { FIRST_LEADER_MS = 1000 }; /* GLIDE gives all nodes 2 s to connect */
 
 static bool may_relay(const struct kv_conn *conn, const Kv__Request *request)
 {
@@ -67,4 +69,13 @@ void kv_pipeline_adapt_window(struct kv_pipeline *pipeline)
     } else if (++pipeline->write_window == KV_CONNECTION_REQUESTS_MAX) {
         pipeline->write_window = 0;
     }
+}
+
+/* Cluster clients connect to all nodes, so a wait here would delay requests for other shards. */
+bool kv_pipeline_shard_is_down(struct kv_conn *conn)
+{
+    const struct kv_node_status *status = kv_net_thread_status(conn->thread);
+
+    return conn->thread->shards && conn->thread->shards->n_shards > 1 && status->leader_id == 0 &&
+           status->uptime_ms >= FIRST_LEADER_MS;
 }

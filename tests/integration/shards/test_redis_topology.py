@@ -2,13 +2,14 @@
 
 import json
 import re
+import time
 
 import pytest
 from kvcluster import HOST, wait_until
 from redis.cluster import ClusterNode, RedisCluster
 from resp import ask, decode, say
 from shards import Shards, slot_of
-from shards_kvctl import ok
+from shards_kvctl import ok, turn_users_on
 
 NO_MAP = b"LOADING this node has no map of the slots"
 
@@ -149,3 +150,18 @@ def test_home_names_in_pipelines_are_reported(tmp_path):
         assert re.search("such as set .* kvctl shard report$", warnings(3)[0])
         ok(shards, "shard", "report", "--reset")
         assert not warnings(3)
+
+
+def test_a_node_without_its_users_and_a_quorum_keeps_no_client_waiting(tmp_path):
+    def refuses_at_once():
+        began = time.monotonic()
+        assert answer(node, "auth root secret").startswith(b"LOADING")
+        return time.monotonic() - began < 0.5
+
+    with Shards(tmp_path, 2, nodes=2) as shards:
+        node = shards[2].leader()
+        turn_users_on(shards, tmp_path / "password")
+        wait_until(lambda: saved_map(node) and (node.directory / "users-on").exists(), "its files")
+        kill(shards[2])
+        node.start()
+        wait_until(refuses_at_once, "the node has stopped waiting for a leader")
