@@ -644,7 +644,8 @@ load_directory(const char *path, struct kv_machine **ret_machine, struct kv_erro
     int status;
 
     if (!node) {
-        return kv_error_set(ret_error, KV_NO_MEMORY, "no memory");
+        (void)kv_error_set(ret_error, KV_NO_MEMORY, "no memory");
+        return KV_NO_MEMORY;
     }
     status = kv_disk_posix_open(path, &posix, ret_error);
     if (status == 0) {
