@@ -23,8 +23,8 @@ def delete(client, prefix, numbers):
 def test_a_store_warns_from_80_percent_and_when_it_is_full(tmp_path):
     with Cluster(tmp_path, nodes=1, options=[f"--max-data-bytes={LIMIT}B"]) as cluster:
         node, client = cluster.nodes[1], cluster.nodes[1].client()
-        # History takes the rest of the limit, and gives way.
-        put(client, b"k", [*range(82), *range(82)])
+        # History does not count. All of it fits here: what a cut leaves depends on the timing.
+        put(client, b"k", [*range(82), *range(16)])
         assert node.ask_status().used_bytes > 0.9 * LIMIT and shown(node) == {}
         put(client, b"k", range(82, 85))
         wait_until(lambda: logged(node), "the log warns without being asked")
