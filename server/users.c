@@ -2,6 +2,7 @@
 
 #include "common/format.h"
 #include "common/log.h"
+#include "common/math/min_max.h"
 #include "common/text/text.h"
 #include "raft/members/meta.h"
 #include "server/machine/access/users.h"
@@ -299,6 +300,21 @@ static void follow_mode(struct kv_users_host *host, const struct kv_node *node)
     kv_transport_refuse_plain_joins(host->parts.transport, is_on || is_closed);
 }
 
+/* A node that starts without a quorum has only the users of its snapshot. Clients of Redis Cluster
+ * log in at all shards, so a refusal here would keep them from the healthy ones. */
+static void save_users(struct kv_users_host *host, struct kv_node *node)
+{
+    const struct kv_machine *machine = kv_node_machine(node);
+
+    if (host->revision != kv_machine_users(machine)->revision) {
+        host->revision = kv_machine_users(machine)->revision;
+        host->changed_index = kv_machine_applied_index(machine);
+    }
+    if (host->on_index <= kv_machine_applied_index(machine)) {
+        kv_node_save_shard(node, kv_max_u64(host->on_index, host->changed_index));
+    }
+}
+
 void kv_users_host_start(struct kv_users_host *host,
                          const struct kv_users_host_parts *parts,
                          const struct kv_node *node)
@@ -315,6 +331,9 @@ void kv_users_host_turn(struct kv_users_host *host, struct kv_node *node)
         follow_catch_up(host, node);
     }
     follow_mode(host, node);
+    if (host->was_on) {
+        save_users(host, node);
+    }
     if (host->generation != 0 &&
         host->generation != kv_tls_keeper_generation(host->parts.security->keeper)) {
         write_admin_key(host);

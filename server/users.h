@@ -25,6 +25,8 @@ struct kv_users_host {
     uint64_t generation;
     uint64_t on_index;       /* as in the file users-on; 0: there is none */
     uint64_t catch_up_index; /* of a new member: the cluster's commit index; 0: not known yet */
+    uint64_t revision;       /* of the users */
+    uint64_t changed_index;  /* at which that revision was first seen */
     bool was_on;
 };
 

@@ -290,6 +290,9 @@ bool kv_node_limit_tracking(struct kv_node *node, uint64_t n_max);
 const struct kv_machine *kv_node_machine(const struct kv_node *node);
 /* Borrowed likewise. NULL: the cluster has no shards. */
 const struct kv_shard_table *kv_node_shard_table(const struct kv_node *node);
+/* On one of several shards, starts a snapshot unless the newest includes this applied index. Such
+ * snapshots have a rate limit, so call it after each turn. */
+void kv_node_save_shard(struct kv_node *node, uint64_t index);
 /* As kv_machine_is_overfull(). False on a follower, whose state may be stale. */
 bool kv_node_is_overfull(const struct kv_node *node);
 /* Of the store, as it is here. */

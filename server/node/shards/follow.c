@@ -5,6 +5,9 @@
 
 #include <string.h>
 
+/* The interval of kv_node_save_shard() grows with the state, so it adds at most 1 MB/s of work. */
+enum { SAVE_INTERVAL_MS = 10000, SAVE_BYTES_PER_MS = 1000 };
+
 /* ---------------------------------------------------------------- changes */
 
 const struct kv_shard_table *kv_node_shard_table(const struct kv_node *node)
@@ -104,6 +107,25 @@ void kv_node_shards_turn(struct kv_node *node)
     if (shards->has_lost && !kv_subscriptions_unchecked(node)) {
         shards->has_lost = false;
         shards->lost = (struct kv_slot_set){0};
+    }
+}
+
+/* unreached: the simulator has no logins; test_redis_topology.py checks it */
+void kv_node_save_shard(struct kv_node *node, uint64_t index)
+{
+    struct kv_node_shards *shards = &node->shards;
+    const struct kv_replica_status *status = &node->replica_status;
+    struct kv_machine_stats stats;
+    uint64_t now_ms;
+
+    if (!shards->table || shards->table->n_shards < 2 || status->snapshot_index >= index ||
+        status->room != KV_ROOM_ENOUGH || !kv_node_is_serving(node) || kv_node_is_paused(node)) {
+        return;
+    }
+    now_ms = kv_node_now_ns(node) / 1000000;
+    if (now_ms >= shards->save_ms && kv_replica_take_snapshot(node->replica) == 0) {
+        kv_machine_stats(node->machine, &stats);
+        shards->save_ms = now_ms + SAVE_INTERVAL_MS + stats.used_bytes / SAVE_BYTES_PER_MS;
     }
 }
 

@@ -23,6 +23,7 @@ struct kv_node_shards {
     uint64_t release_ms; /* no held op is due earlier; 0: all are due */
     uint64_t n_held;     /* ever */
     uint64_t slowed_ns;  /* when the next write to a leaving slot may go */
+    uint64_t save_ms;    /* kv_node_save_shard() starts no snapshot earlier */
 };
 
 /* --- follow.c --- */

@@ -61,7 +61,8 @@ def outages(master, replicas, witness):
 
 
 @pytest.mark.parametrize("place", ["middle"] + LONG * ["first"])
-def test_requests_for_healthy_shards_outlast_an_outage(twin, start, place):
+@pytest.mark.parametrize("login", ["password"] + LONG * ["none"])
+def test_requests_for_healthy_shards_outlast_an_outage(twin, start, place, login, monkeypatch):
     def count(player, client):
         assert {player.call(client, "incr", f"{tag}{next(numbers)}") for tag in tags} == {"1"}
 
@@ -80,6 +81,8 @@ def test_requests_for_healthy_shards_outlast_an_outage(twin, start, place):
         player.call("new", "close")
 
     twin.grow()
+    if login == "password":
+        monkeypatch.setenv("REDISCLI_AUTH", twin.require_password())
     victim = twin.SHARD_OF_SLOT_0 if place == "first" else 2
     master, *replicas = twin.nodes(victim)
     healthy = [twin.nodes(number)[0] for number in (1, 2, 3) if number != victim]

@@ -163,5 +163,23 @@ def test_a_node_without_its_users_and_a_quorum_keeps_no_client_waiting(tmp_path)
         turn_users_on(shards, tmp_path / "password")
         wait_until(lambda: saved_map(node) and (node.directory / "users-on").exists(), "its files")
         kill(shards[2])
+        (node.directory / "users-on").write_text("1000000\n")  # later than any snapshot
         node.start()
         wait_until(refuses_at_once, "the node has stopped waiting for a leader")
+
+
+def test_a_node_starts_with_its_last_users_without_a_quorum(tmp_path):
+    def wait_snapshots(count):
+        wait_until(lambda: node.log.read_text().count("snapshot_taken") == count, "a snapshot")
+
+    with Shards(tmp_path, 2, nodes=2) as shards:
+        node, file, began = shards[2].leader(), tmp_path / "password", time.monotonic()
+        login = turn_users_on(shards, file)
+        wait_snapshots(1)
+        ok(shards, *login, "user", "add", "bob", "--new-password-file", file)
+        wait_snapshots(2)
+        assert time.monotonic() - began >= 10
+        kill(shards[2])
+        node.start()
+        wait_until(lambda: answer(node, "auth bob secret") == b"OK", "the snapshot is loaded")
+        assert answer(node, "auth bob wrong") != b"OK"

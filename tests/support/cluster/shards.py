@@ -211,7 +211,7 @@ class Shards(dict):
     def kvctl(self, *words):
         return run_kvctl(self.endpoints(), *words)
 
-    def controller(self):
+    def controller(self, *login):
         """Starts one, which ends with the shards."""
         return self.stack.enter_context(
-            Staying(self.endpoints(), self.directory, "shard", "controller"))
+            Staying(self.endpoints(), self.directory, *login, "shard", "controller"))

@@ -2,6 +2,7 @@
 
 A player reads lines "NUMBER CLIENT VERB WORD...", and runs them concurrently. It answers
 "NUMBER ok RESULT" or "NUMBER error TEXT", and prints "CLIENT heard CHANNEL TEXT" for a message.
+Its password is in REDISCLI_AUTH, if that is set.
 
     open PORT...    incr KEY    subscribe CHANNEL...    publish CHANNEL TEXT
     close           scan        psubscribe PATTERN      script KEY CHANNEL TEXT

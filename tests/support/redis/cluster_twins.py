@@ -2,6 +2,7 @@
 The third shard gets its slots in grow()."""
 
 import contextlib
+import os
 import subprocess
 
 from kvcluster import HOST, wait_until
@@ -9,11 +10,13 @@ from ports import free_ports
 from redis_content import listens
 from resp import Resp, decode, say
 from shards import Shards
-from shards_kvctl import ok
+from shards_kvctl import ok, turn_users_on
 
 
 def answer(node, line):
     with Resp((HOST, node.ports["redis"])) as client:
+        if password := os.getenv("REDISCLI_AUTH"):
+            say(client, f"auth {password}")
         return decode(say(client, line))
 
 
@@ -25,7 +28,18 @@ class KvdTwin:
         ok(self.shards, "shard", "init")
         ok(self.shards, "shard", "on")
         self.grow(2)
-        self.shards.controller()
+        self.controller = self.shards.controller()
+
+    def require_password(self):
+        """Returns the password."""
+        file = self.shards.directory / "password"
+        self.controller.process.terminate()
+        file.write_text("secret")
+        ok(self.shards, "user", "add", "default", "--role=root", "--new-password-file", file)
+        self.shards.controller(*turn_users_on(self.shards, file))
+        for node in (node for number in (1, 2, 3) for node in self.nodes(number)):
+            wait_until(lambda: "snapshot_taken" in node.log.read_text(), "the users are saved")
+        return "secret"
 
     def grow(self, number=3):
         ok(self.shards, "shard", "add", self.shards[number].endpoints())
@@ -49,13 +63,15 @@ class RedisNode:
         self.start()
 
     def start(self):
+        password = os.getenv("REDISCLI_AUTH", "")
         options = {"bind": HOST, "port": self.ports["redis"], "cluster-port": self.ports["bus"],
                    "save": "", "logfile": "log", "repl-diskless-sync-delay": 0,
                    "repl-ping-replica-period": 1, "cluster-enabled": "yes",
                    "cluster-node-timeout": 3000, "cluster-allow-replica-migration": "no",
                    "cluster-replica-no-failover": "yes",
                    # By default, all shards stop when one fails.
-                   "cluster-require-full-coverage": "no"}
+                   "cluster-require-full-coverage": "no", "requirepass": password,
+                   "masterauth": password}
         words = [word for name, value in options.items() for word in (f"--{name}", str(value))]
         self.process = subprocess.Popen(["redis-server", *words], cwd=self.folder)
         wait_until(lambda: listens(self.ports["redis"]), "redis-server listens")
@@ -93,6 +109,11 @@ class RedisTwin:
                         answer(node, "cluster nodes").count(b"slave") == 6 for node in self.all))
 
         wait_until(agree, "the nodes agree")
+
+    def require_password(self):
+        for node in self.all:
+            assert answer(node, "config set requirepass secret masterauth secret") == b"OK"
+        return "secret"
 
     def manage(self, verb, *options):
         seed = f"{HOST}:{self.all[0].ports['redis']}"

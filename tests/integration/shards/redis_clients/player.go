@@ -46,8 +46,10 @@ func run(name, verb string, words []string) (any, error) {
 		for i, port := range words {
 			words[i] = "127.0.0.1:" + port
 		}
-		clients.Store(name, client{redis.NewClusterClient(&redis.ClusterOptions{Addrs: words}),
-			redis.NewClient(&redis.Options{Addr: words[0]})})
+		password := os.Getenv("REDISCLI_AUTH")
+		clients.Store(name, client{
+			redis.NewClusterClient(&redis.ClusterOptions{Addrs: words, Password: password}),
+			redis.NewClient(&redis.Options{Addr: words[0], Password: password})})
 		return nil, nil
 	}
 	stored, _ := clients.Load(name)

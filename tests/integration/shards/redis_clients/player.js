@@ -4,17 +4,18 @@ const http = require("http");
 const readline = require("readline");
 
 const host = "127.0.0.1";
+const password = process.env.REDISCLI_AUTH;
 const SCRIPT = "return redis.call('publish', ARGV[1], ARGV[2])";
 const ignore = () => {}; // errors of connections; those of requests reach their callers
 
 function openNodeRedis(seeds) {
   const rootNodes = seeds.map((socket) => ({ socket }));
-  return require("redis").createCluster({ rootNodes }).on("error", ignore).connect();
+  return require("redis").createCluster({ rootNodes, defaults: { password } }).on("error", ignore).connect();
 }
 
 const libraries = {
   async ioredis(seeds, hear) {
-    const client = new (require("ioredis").Cluster)(seeds).on("error", ignore);
+    const client = new (require("ioredis").Cluster)(seeds, { redisOptions: { password } }).on("error", ignore);
     client.on("message", hear).on("pmessage", (_, channel, text) => hear(channel, text));
     return {
       incr: (key) => client.incr(key),
@@ -44,7 +45,8 @@ const libraries = {
     Logger.init("off");
     // The default of 250 ms needs an idle host.
     const patience = process.env.KV_IDLE_HOST ? {} : { requestTimeout: 10000 };
-    const client = await GlideClusterClient.createClient({ addresses, ...patience });
+    const credentials = password && { password };
+    const client = await GlideClusterClient.createClient({ addresses, credentials, ...patience });
     const listen = () => void client.getPubSubMessage().then(({ channel, message }) => {
       hear(channel, message);
       listen();

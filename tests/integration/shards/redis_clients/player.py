@@ -23,7 +23,7 @@ def listen(name, subscriber):
 def run(name, verb, *words):
     if verb == "open":
         seeds = [ClusterNode("127.0.0.1", int(port)) for port in words]
-        clients[name] = RedisCluster(startup_nodes=seeds)
+        clients[name] = RedisCluster(startup_nodes=seeds, password=os.getenv("REDISCLI_AUTH"))
     elif verb.endswith("subscribe"):
         subscriber = clients[name].pubsub()
         getattr(subscriber, verb)(*words)
