@@ -57,9 +57,13 @@ static uint64_t leaving_elements(const struct kv_node *node, const Kv__Request *
 {
     const struct kv_shard_table *table = node->shards.table;
     const struct kv_route route = kv_command_slot(&table->homes, request);
+    /* A script that declares no key may write to any slot. */
+    const bool may_leave =
+        route.kind == KV_ROUTE_SLOT
+            ? table->states[route.slot] == KV__SLOT_STATE__SLOT_LEAVING
+            : route.kind == KV_ROUTE_ANY && request->command_case == KV__REQUEST__COMMAND_SCRIPT;
 
-    if (route.kind != KV_ROUTE_SLOT || table->states[route.slot] != KV__SLOT_STATE__SLOT_LEAVING ||
-        request->command_case == KV__REQUEST__COMMAND_PUBLISH ||
+    if (!may_leave || request->command_case == KV__REQUEST__COMMAND_PUBLISH ||
         kv_command_classify(request) != KV_COMMAND_WRITE) {
         return 0;
     }

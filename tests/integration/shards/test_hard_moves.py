@@ -57,7 +57,10 @@ def test_each_node_slows_only_writes_to_leaving_slots_and_only_for_a_live_mover(
 
         for node in move.source.nodes.values():
             wait_until(lambda: pace() and holds(node, "INCR", "a"), "a write is slowed")
-            for command in ("INCR", "b"), ("GET", "a"), ("SPUBLISH", "a", "text"):
+            wait_until(lambda: pace() and holds(node, "EVAL", "redis.call('incr', 'a')", 0),
+                       "a script without declared keys is slowed")
+            for command in [("INCR", "b"), ("GET", "a"), ("SPUBLISH", "a", "text"),
+                            ("EVAL", "redis.call('incr', KEYS[1])", 1, "b")]:
                 assert pace() and not holds(node, *command)
             wait_until(lambda: pace() and node.metrics()["kvd_shard_move_lag"] == 77, "a metric")
         wait_until(lambda: pace() and "slows the writers" in fails(0, shards, "shard", "list"),
