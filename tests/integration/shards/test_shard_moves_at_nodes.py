@@ -116,6 +116,21 @@ def test_a_held_request_gets_moved_before_its_deadline(cluster, tag, connect):
     move.cancel()
 
 
+def test_a_cancelled_move_shows_the_history_of_its_fence(cluster, tag, connect):
+    source = cluster[1].leader()
+    client = connect(source)
+    move = cluster.begin_move([slot_of(tag)], 2)
+    ok(client.put(tag + b"stays", b"v"))
+    written = ok(client.call(put=kv.Put(key=tag + b"expires", ttl_ms=500))).revision
+    move.fence()
+    wait_until(lambda: move.source.state().hidden_keys == 1, "the fenced key expires")
+    revision = ok(client.put(next(TAGS), b"")).revision
+    move.cancel()
+    past = ok(client.call(range=kv.Range(range=below(tag), at_revision=revision)))
+    assert [pair.key for pair in past.range.kvs] == [tag + b"stays"]
+    assert events(watch(client, below(tag), start_revision=written + 1), 1) == [tag + b"expires"]
+
+
 def test_a_client_may_leave_while_it_is_held(cluster, tag, connect):
     target = cluster[2].leader()
     move = fenced(cluster, tag)

@@ -21,8 +21,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { PIECE_BYTES = 1024 * 1024 };
-
 /* How far the store was at the end of an entry. */
 struct moment {
     int64_t revision, time_ms;
@@ -501,36 +499,6 @@ static void on_read(void *arg, Kv__Reply *reply)
     compare(arg, reply);
 }
 
-struct pieces {
-    uint64_t hash, keys;
-};
-
-static void on_piece(void *arg, Kv__RangeResult *result, int64_t revision)
-{
-    struct pieces *pieces = arg;
-
-    (void)revision;
-    pieces->hash = history_hash_pairs(pieces->hash, result);
-    pieces->keys += result->n_kvs;
-}
-
-static bool
-is_stream_right(struct oracle *oracle, const struct history_call *call, const Kv__Request *request)
-{
-    struct kv_range_stream *stream = calloc(1, sizeof *stream);
-    struct pieces pieces = {0};
-    struct kv_error error;
-    int status;
-
-    KV_ASSERT(stream);
-    do {
-        status = kv_machine_range_piece(
-            oracle->machine, request->range, stream, PIECE_BYTES, on_piece, &pieces, &error);
-    } while (status == 1);
-    free(stream);
-    return status == 0 && pieces.hash == call->stream_hash && pieces.keys == call->stream_keys;
-}
-
 /* Nodes count in pieces what the work limit forbids at once. */
 static void
 read_whole(struct kv_machine *machine, const Kv__Request *request, struct expected *expected)
@@ -581,7 +549,7 @@ static bool is_explained(struct oracle *oracle, struct history_call *call)
     if (call->cls == KV_COMMAND_STREAM) {
         /* Rights may change between two pieces: access.c judges each piece. */
         result = (oracle->history->access && request->range->permitted_only) ||
-                 is_stream_right(oracle, call, request);
+                 ranges_explain_stream(oracle->machine, call, request->range);
     } else if (call->status == KV_UNSUPPORTED) {
         result = is_gated(oracle, call);
     } else if (call->cls == KV_COMMAND_WRITE) {

@@ -6,13 +6,14 @@
 #include "server/machine/store/bounds.h"
 #include "server/machine/store/shards/shards.h"
 #include "server/machine/types/string.h"
+#include "tests/sim/check/calls.h"
 #include "tests/sim/check/truth.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { DIGITS_BYTES = 24 };
+enum { DIGITS_BYTES = 24, PIECE_BYTES = 1024 * 1024 };
 
 /* The keys of a range at a revision, ascending. */
 struct listing {
@@ -247,4 +248,65 @@ ranges_archive_objection(struct kv_machine *machine, const struct truth *truth, 
         }
     }
     return NULL;
+}
+
+struct pieces {
+    uint64_t hash, keys;
+};
+
+static void on_piece(void *arg, Kv__RangeResult *result, int64_t revision)
+{
+    struct pieces *pieces = arg;
+
+    (void)revision;
+    pieces->hash = history_hash_pairs(pieces->hash, result);
+    pieces->keys += result->n_kvs;
+}
+
+static bool
+is_stream_right(struct kv_machine *machine, const struct history_call *call, const Kv__Range *range)
+{
+    struct kv_range_stream *stream = calloc(1, sizeof *stream);
+    struct pieces pieces = {0};
+    struct kv_error error;
+    int status;
+
+    KV_ASSERT(stream);
+    do {
+        status =
+            kv_machine_range_piece(machine, range, stream, PIECE_BYTES, on_piece, &pieces, &error);
+    } while (status == 1);
+    free(stream);
+    return status == 0 && pieces.hash == call->stream_hash && pieces.keys == call->stream_keys;
+}
+
+/* After a cancelled move, a stream may ask for a revision at which its slot was fenced. */
+static bool is_right_without_fence(struct kv_machine *machine,
+                                   const struct history_call *call,
+                                   const Kv__Range *range)
+{
+    const struct kv_shard_table *table = machine->store.shards->table;
+    struct kv_shard_table *unfenced = kv_shard_table_copy(table);
+    bool is_right;
+
+    for (unsigned slot = 0; slot < KV_SLOTS; slot++) {
+        if (table->states[slot] == KV__SLOT_STATE__SLOT_FENCED) {
+            unfenced->states[slot] = KV__SLOT_STATE__SLOT_OWNED;
+        }
+    }
+    kv_shard_table_seal(unfenced);
+    machine->store.shards->table = unfenced;
+    is_right = is_stream_right(machine, call, range);
+    machine->store.shards->table = table;
+    kv_shard_table_release(unfenced);
+    return is_right;
+}
+
+bool ranges_explain_stream(struct kv_machine *machine,
+                           const struct history_call *call,
+                           const Kv__Range *range)
+{
+    return is_stream_right(machine, call, range) ||
+           (range->at_revision != 0 && machine->store.shards &&
+            is_right_without_fence(machine, call, range));
 }

@@ -11,6 +11,13 @@ const char *ranges_objection(const struct kv_machine *machine,
                              const Kv__Request *request,
                              const Kv__Reply *reply);
 
+struct history_call;
+/* Tells whether the machine, at the revision of a streamed Range, has the keys that the call got.
+ */
+bool ranges_explain_stream(struct kv_machine *machine,
+                           const struct history_call *call,
+                           const Kv__Range *range);
+
 struct truth;
 /* Reads some keys around their true events, where only the archive has these. Returns what is
  * wrong, or NULL. `salt` chooses the events. */

@@ -589,6 +589,21 @@ static void note_slot(const struct look *look, struct true_event *event)
     event->is_hidden = !kv_shard_table_serves(table, event->slot) ||
                        (look->revision == look->truth->piece_revision &&
                         kv_slot_set_has(&look->machine->store.moves->unmerged, event->slot));
+    event->is_fenced = table->states[event->slot] == KV__SLOT_STATE__SLOT_FENCED;
+    look->truth->n_fenced += event->is_fenced;
+}
+
+static void note_end_of_fence(struct truth *truth, const struct kv_shard_table *table)
+{
+    for (size_t i = truth->n_events; i > 0 && truth->n_fenced > 0; i--) {
+        struct true_event *event = &truth->events[i - 1];
+
+        if (event->is_fenced && table->states[event->slot] != KV__SLOT_STATE__SLOT_FENCED) {
+            event->is_fenced = false;
+            event->is_unfenced = kv_shard_table_serves(table, event->slot);
+            truth->n_fenced--;
+        }
+    }
 }
 
 void truth_look(struct truth *truth, struct kv_machine *machine, bool by_time)
@@ -596,6 +611,9 @@ void truth_look(struct truth *truth, struct kv_machine *machine, bool by_time)
     int64_t newest = kv_machine_revision(machine);
     struct kv_shards *shards = machine->store.shards;
 
+    if (shards) {
+        note_end_of_fence(truth, shards->table);
+    }
     /* The reads below must see hidden keys, too. */
     truth->shards = shards;
     machine->store.shards = NULL;

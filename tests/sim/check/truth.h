@@ -37,6 +37,8 @@ struct true_event {
     bool by_revocation; /* of its lease, by an earlier command: it had its turn now */
     bool by_fields;     /* a hash whose own time was not over */
     bool is_hidden;     /* its shard did not serve the key then */
+    bool is_fenced;     /* it is hidden by a fence, whose move is still open */
+    bool is_unfenced;   /* that move was cancelled, so watches of the key get the event */
     unsigned slot;      /* at a shard */
 };
 
@@ -80,6 +82,7 @@ struct truth {
     uint64_t index;                 /* of the entry that is looked at */
     int64_t time_ms;                /* of the cluster, in it */
     int64_t revision;
+    size_t n_fenced;               /* events */
     int64_t piece_revision;        /* the newest that a piece of a move has made */
     int64_t oldest;                /* that could be read at last */
     int64_t oldest_without_events; /* the last before version 10, of with_events or a short cut */

@@ -43,7 +43,7 @@ void sim_watcher_turn(struct sim_shards *shards)
 }
 
 /* Returns the first revision after this one at which any shard has changed the key while it served
- * it. */
+ * it, or behind the fence of a cancelled move. */
 static int64_t next_change(const struct sim_shards *shards, struct kv_slice key, int64_t after)
 {
     int64_t next = INT64_MAX;
@@ -54,7 +54,8 @@ static int64_t next_change(const struct sim_shards *shards, struct kv_slice key,
         for (size_t i = 0; i < truth->n_events && truth->events[i].revision < next; i++) {
             const struct true_event *event = &truth->events[i];
 
-            if (event->revision > after && !event->is_hidden && kv_slice_equal(event->key, key)) {
+            if (event->revision > after && (!event->is_hidden || event->is_unfenced) &&
+                kv_slice_equal(event->key, key)) {
                 next = event->revision;
             }
         }
