@@ -399,7 +399,10 @@ static int follow_once(struct kvctl_call *call, int64_t *n_left, bool *is_away)
     if (kvctl_interrupted() || status == KV_DEADLINE) {
         return KVCTL_OK;
     }
-    if (kv_status_retry(status) == KV_RETRY_NEVER || kv_status_retry(status) == KV_RETRY_FATAL) {
+    /* A routed call gets MOVED while no shard serves its slot, as before a repair. */
+    if (status == KV_MOVED ? call->kvctl->args.set[KVCTL_SHARD]
+                           : kv_status_retry(status) == KV_RETRY_NEVER ||
+                                 kv_status_retry(status) == KV_RETRY_FATAL) {
         return kvctl_fail(call->kvctl, &error);
     }
     if (!*is_away) {

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 import redis as redis_py
 
-from kvcluster import KVBENCH, PATIENCE_S, kv, run_kvctl, wait_until
+from kvcluster import KVBENCH, LONG, PATIENCE_S, kv, run_kvctl, wait_until
 from kvctl_process import Staying, run
 from shards import Shards, slot_of
 
@@ -159,6 +159,33 @@ def test_a_configuration_is_followed_through_a_move(cluster, ctl, tmp_path, comm
         move_on(cluster, "app/a")
         ctl("put", "app/a", 2)
         assert kvctl.wait_lines(3) == ["1 1", "1 2", "2 2"]
+
+
+def test_followers_outlast_a_slot_that_no_shard_serves(cluster, ctl, tmp_path):
+    def start(*words):
+        return Staying(cluster.endpoints(), tmp_path, *words)
+
+    def write(n):
+        ctl("put", tag + "a", n)
+        ctl("xadd", tag + "-log", "n", n)
+
+    tag = "{%s}" % cluster.key_on(3, "unserved")
+    (tmp_path / "t").write_text('{{ key "%sa" }}\n' % tag)
+    write(1)
+    with (start("render", tmp_path / "t", "-", "--watch") as render,
+          start("run", f"--prefix={tag}", "--", "sh", "-c", "echo $A; exec sleep 600") as service,
+          start("xread", tag + "-log", "--after=0", "--follow") as xread):
+        for each in render, service, xread:
+            each.wait_lines(1)
+        move = cluster.begin_move([slot_of(tag)], 2)
+        move.fence()
+        # Longer than a call of render and run. One of xread lasts 65 s.
+        for _ in range(12 if LONG else 1):
+            assert "MOVED" in cluster.kvctl("--timeout=6s", "get", tag + "a").stderr
+        move.cancel()
+        write(2)
+        for each in render, service, xread:
+            assert each.wait_lines(2)[-1].endswith("2")
 
 
 def test_render_notices_the_end_of_each_command(cluster, ctl, tmp_path):

@@ -96,7 +96,7 @@ static void play(struct kv_client *client, const char *role, struct kv_bytes key
                retry == KV_RETRY_UNKNOWN ? "unknown" : "refused",
                kv_status_name(status),
                error.message);
-        if (status != KV_COMPACTED && status != KV_CLOSED &&
+        if (status != KV_COMPACTED && status != KV_CLOSED && status != KV_MOVED &&
             (retry == KV_RETRY_NEVER || retry == KV_RETRY_FATAL)) {
             return;
         }
