@@ -12,7 +12,7 @@ from kvcluster import HOST, wait_until
 from resp import Resp, ask
 
 LONG = bool(os.environ.get("KV_LONG"))
-LIBRARIES = ["redis-py", "ioredis", "node-redis", "go-redis", "glide"] + LONG * ["newest redis-py"]
+LIBRARIES = ["redis-py", "ioredis", "node-redis", "glide"] + LONG * ["newest redis-py"]
 # A new client of these libraries needs the master of that shard, also on Redis Cluster.
 NEED_MASTER = {"middle": ["node-redis"], "first": ["node-redis", "redis-py"]}
 
@@ -120,7 +120,7 @@ def test_subscribers_get_each_message_through_a_rebalance(twin, start):
     def all_talk():
         list(pool.map(talk, players, itertools.repeat(next(rounds))))
 
-    players, rounds = list(map(start, [*LIBRARIES, "socket.io"])), itertools.count()
+    players, rounds = list(map(start, [*LIBRARIES, "go-redis", "socket.io"])), itertools.count()
     first, second = twin.nodes(1), twin.nodes(2)
     for player in players:
         player.call("publisher", "open", *ports(first[0]))

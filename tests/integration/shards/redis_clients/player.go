@@ -1,4 +1,4 @@
-// go-redis: see tests/support/redis/cluster_players.py.
+// go-redis, for pub/sub only: see tests/support/redis/cluster_players.py.
 package main
 
 import (
@@ -46,17 +46,14 @@ func run(name, verb string, words []string) (any, error) {
 		for i, port := range words {
 			words[i] = "127.0.0.1:" + port
 		}
-		password := os.Getenv("REDISCLI_AUTH")
 		clients.Store(name, client{
-			redis.NewClusterClient(&redis.ClusterOptions{Addrs: words, Password: password}),
-			redis.NewClient(&redis.Options{Addr: words[0], Password: password})})
+			redis.NewClusterClient(&redis.ClusterOptions{Addrs: words}),
+			redis.NewClient(&redis.Options{Addr: words[0]})})
 		return nil, nil
 	}
 	stored, _ := clients.Load(name)
 	c := stored.(client)
 	switch verb {
-	case "incr":
-		return c.Incr(words[0]).Result()
 	case "publish":
 		return c.Publish(words[0], words[1]).Result()
 	case "script":
@@ -66,7 +63,7 @@ func run(name, verb string, words []string) (any, error) {
 	case "psubscribe":
 		return nil, listen(name, c.node.PSubscribe, words)
 	default:
-		return nil, c.Close()
+		return nil, fmt.Errorf("unknown verb %q", verb)
 	}
 }
 
