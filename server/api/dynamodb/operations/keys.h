@@ -3,6 +3,7 @@
 #ifndef KV_DYNAMO_KEYS_H
 #define KV_DYNAMO_KEYS_H
 
+#include "server/api/dynamodb/documents/expression.h"
 #include "server/api/dynamodb/operations/catalog.h"
 
 /* The items of a table, or the entries of one of its indexes. */
@@ -76,6 +77,14 @@ struct kv_slice kv_dynamo_entry_key(struct kv_dynamo_work *work,
                                     const struct kv_dynamo_value *item,
                                     struct kv_slice item_key,
                                     bool is_new);
+
+/* --- key_condition.c --- */
+/* Returns the keys for which all terms hold. The terms are of different attributes, in any order.
+ * Refuses terms that are no key condition of this order, and values that do not fit their key. */
+struct kv_dynamo_span kv_dynamo_key_condition(struct kv_dynamo_work *work,
+                                              struct kv_dynamo_order order,
+                                              const struct kv_dynamo_key_term *terms,
+                                              size_t n_terms);
 
 /* --- stored.c --- */
 /* Reads the value of a row with this key, and checks that they belong together. Returns NULL also

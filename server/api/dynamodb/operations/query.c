@@ -110,78 +110,6 @@ static bool begin_page(struct page *page, unsigned takes)
     return kv_dynamo_ok(work);
 }
 
-/* Narrows the span of a partition. */
-static void apply_sort_term(struct page *page,
-                            const struct kv_dynamo_value *partition,
-                            const struct kv_dynamo_key_term *term)
-{
-    struct kv_dynamo_work *work = &page->task->work;
-    struct kv_dynamo_span *span = &page->piece.span;
-    const struct kv_dynamo_span equal =
-        kv_dynamo_key_span(work, page->order, partition, term->value);
-
-    switch (term->relation) {
-    case KV_DYNAMO_EQ:
-        *span = equal;
-        break;
-    case KV_DYNAMO_LT:
-        span->end = equal.start;
-        break;
-    case KV_DYNAMO_LE:
-        span->end = equal.end;
-        break;
-    case KV_DYNAMO_GT:
-        span->start = equal.end;
-        break;
-    case KV_DYNAMO_GE:
-        span->start = equal.start;
-        break;
-    case KV_DYNAMO_BETWEEN:
-        if (kv_dynamo_check_key(work, page->order, 1, term->upper)) {
-            span->start = equal.start;
-            span->end = kv_dynamo_key_span(work, page->order, partition, term->upper).end;
-        }
-        break;
-    case KV_DYNAMO_BEGINS_WITH:
-        *span = kv_dynamo_prefixed(work,
-                                   kv_dynamo_key_prefix(work, page->order, partition, term->value));
-        break;
-    }
-}
-
-static void apply_key_terms(struct page *page)
-{
-    struct kv_dynamo_work *work = &page->task->work;
-    const struct kv_dynamo_schema *schema = kv_dynamo_schema_of(page->order);
-    const struct kv_dynamo_key_term *partition = NULL, *sort = NULL;
-
-    for (size_t i = 0; i < page->expressions.n_key_terms; i++) {
-        const struct kv_dynamo_key_term *term = &page->expressions.key_terms[i];
-
-        *(kv_slice_equal(term->name, schema->at[0].name) ? &partition : &sort) = term;
-    }
-    if (!partition) {
-        kv_dynamo_refuse(work,
-                         "Query condition missed key schema element: %.*s",
-                         KV_DYNAMO_SHOW(schema->at[0].name));
-    } else if (partition->relation != KV_DYNAMO_EQ) {
-        kv_dynamo_refuse(work,
-                         "Query key condition not supported: the partition key %.*s needs =",
-                         KV_DYNAMO_SHOW(partition->name));
-    } else if (sort && !kv_dynamo_is_key(schema, sort->name)) {
-        kv_dynamo_refuse(work,
-                         "Query key condition not supported: %.*s is not the sort key, so it "
-                         "belongs in a filter",
-                         KV_DYNAMO_SHOW(sort->name));
-    } else if (kv_dynamo_check_key(work, page->order, 0, partition->value)) {
-        page->piece.span = kv_dynamo_prefixed(
-            work, kv_dynamo_key_prefix(work, page->order, partition->value, NULL));
-        if (sort && kv_dynamo_check_key(work, page->order, 1, sort->value)) {
-            apply_sort_term(page, partition->value, sort);
-        }
-    }
-}
-
 /* Leaves only what follows this key. The new bound is copied to `room`, of KV_KEY_BYTES_MAX. */
 static void pass(struct page *page, struct kv_slice key, uint8_t *room)
 {
@@ -393,7 +321,8 @@ void kv_dynamo_query(struct kv_dynamo_task *task)
     if (!begin_page(&page, KV_DYNAMO_TAKES_QUERY)) {
         return;
     }
-    apply_key_terms(&page);
+    page.piece.span = kv_dynamo_key_condition(
+        &task->work, page.order, page.expressions.key_terms, page.expressions.n_key_terms);
     for (size_t i = 0; (name = kv_dynamo_path_root(page.expressions.condition, i)); i++) {
         if (kv_dynamo_is_key(kv_dynamo_schema_of(page.order), *name)) {
             kv_dynamo_refuse(&task->work,
