@@ -400,6 +400,8 @@ static bool is_printed(const struct kv_option *option, const char *field)
 {
     static const char *const newer[] = {"console-edit",
                                         "dynamodb-prefix",
+                                        "dynamodb-stream-retention",
+                                        "dynamodb-strict",
                                         "etcd-metrics",
                                         "http-published-on",
                                         "link-tls-ca",

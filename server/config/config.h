@@ -54,6 +54,8 @@ struct kv_config {
     uint64_t etcd_progress_ms;
     char memcached_prefix[KV_CONFIG_WORD_BYTES];
     char dynamodb_prefix[KV_CONFIG_WORD_BYTES];
+    uint64_t dynamodb_stream_retention_ms;
+    bool dynamodb_strict;
     char advertise_redis[KV_CONFIG_TEXT_BYTES];
     char advertise_client[KV_CONFIG_TEXT_BYTES];
     char listen_peer[KV_CONFIG_TEXT_BYTES];

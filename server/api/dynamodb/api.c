@@ -44,12 +44,15 @@ static size_t calls_max(void)
 struct kv_dynamo_thread *kv_dynamo_thread_of(struct kv_net_thread *thread)
 {
     struct kv_dynamo_thread *state = state_of(thread);
+    const struct kv_config *config = thread->server->options.config;
     uint64_t seeds[2];
 
     if (!state->service && kv_crypto_random(seeds, sizeof seeds) == 0) {
         state->request_id[0] = seeds[0];
         state->service = kv_dynamo_service_open(&(struct kv_dynamo_service_options){
-            .prefix = kv_slice_str(thread->server->options.config->dynamodb_prefix),
+            .prefix = kv_slice_str(config->dynamodb_prefix),
+            .is_strict = config->dynamodb_strict,
+            .stream_retention_ms = config->dynamodb_stream_retention_ms,
             .calls_max = calls_max() / thread->server->n_threads,
             .seed = seeds[1],
             .now_ns = now_ns,

@@ -49,6 +49,7 @@ struct kv_dynamo_work {
     /* Accounts the arena after it has grown. False: the node has too little. May be NULL. */
     bool (*has_grown)(struct kv_dynamo_work *work);
     uint64_t looked_bytes; /* by expressions; the caller resets it for each item */
+    bool is_strict;        /* refuses what Amazon refuses, although kvd could serve it */
     enum kv_dynamo_error error;
     char message[KV_DYNAMO_MESSAGE_BYTES];
 };

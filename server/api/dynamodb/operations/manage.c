@@ -201,20 +201,50 @@ void kv_dynamo_delete_table(struct kv_dynamo_task *task)
     kv_dynamo_table_describe(&task->out, "TableDescription", table, &facts);
 }
 
-/* kvd's backups are those of the whole cluster. */
-void kv_dynamo_describe_backups(struct kv_dynamo_task *task)
+/* Gives the default quotas of an account at Amazon. kvd enforces no throughput. */
+void kv_dynamo_describe_limits(struct kv_dynamo_task *task)
 {
-    struct kv_json_writer *out = &task->out;
+    enum { ACCOUNT_UNITS = 80000, TABLE_UNITS = 40000 };
 
-    if (!open_table(task, "TableName") && task->work.error == KV_DYNAMO_NOT_FOUND) {
+    kv_json_put_uint(&task->out, "AccountMaxReadCapacityUnits", ACCOUNT_UNITS);
+    kv_json_put_uint(&task->out, "AccountMaxWriteCapacityUnits", ACCOUNT_UNITS);
+    kv_json_put_uint(&task->out, "TableMaxReadCapacityUnits", TABLE_UNITS);
+    kv_json_put_uint(&task->out, "TableMaxWriteCapacityUnits", TABLE_UNITS);
+}
+
+/* ---------------------------------------------------------------- recovery */
+
+static const struct kv_dynamo_use *open_for_backups(struct kv_dynamo_task *task)
+{
+    const struct kv_dynamo_use *use = open_table(task, "TableName");
+
+    if (task->work.error == KV_DYNAMO_NOT_FOUND) {
         task->work.error = KV_DYNAMO_TABLE_NOT_FOUND;
     }
-    kv_json_begin_object(out, "ContinuousBackupsDescription");
-    kv_json_put_string(out, "ContinuousBackupsStatus", "DISABLED");
-    kv_json_begin_object(out, "PointInTimeRecoveryDescription");
-    kv_json_put_string(out, "PointInTimeRecoveryStatus", "DISABLED");
-    kv_json_end_object(out);
-    kv_json_end_object(out);
+    return use;
+}
+
+void kv_dynamo_update_backups(struct kv_dynamo_task *task)
+{
+    struct kv_dynamo_work *work = &task->work;
+    const uint8_t days = kv_dynamo_read_recovery(
+        work, kv_dynamo_need(work, task->request, "PointInTimeRecoverySpecification"));
+    struct kv_dynamo_table *table = begin_change(task, open_for_backups(task));
+
+    if (table) {
+        table->recovery_days = days;
+        commit(task, table);
+        kv_dynamo_recovery_describe(&task->out, table);
+    }
+}
+
+void kv_dynamo_describe_backups(struct kv_dynamo_task *task)
+{
+    const struct kv_dynamo_use *use = open_for_backups(task);
+
+    if (use) {
+        kv_dynamo_recovery_describe(&task->out, use->table);
+    }
 }
 
 /* ---------------------------------------------------------------- TTL */

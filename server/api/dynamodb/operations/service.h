@@ -10,13 +10,15 @@
 #include "server/api/dynamodb/documents/work.h"
 #include "server/net/calls/call.h"
 
-enum { KV_DYNAMO_METHOD_COUNT = 21, KV_DYNAMO_REGION_BYTES = 64 };
+enum { KV_DYNAMO_METHOD_COUNT = 23, KV_DYNAMO_REGION_BYTES = 64 };
 
 /* What the calls of one thread share: definitions, queues of writers, and stacks. */
 struct kv_dynamo_service;
 
 struct kv_dynamo_service_options {
     struct kv_slice prefix;        /* borrowed: the option dynamodb-prefix */
+    bool is_strict;                /* the option dynamodb-strict */
+    uint64_t stream_retention_ms;  /* the option dynamodb-stream-retention */
     size_t calls_max;              /* in progress; more get ThrottlingException */
     uint64_t seed;                 /* for backoffs and the ids of tables */
     uint64_t (*now_ns)(void *arg); /* monotonic */

@@ -1,7 +1,5 @@
 #include "server/api/dynamodb/operations/table.h"
 
-#include "common/fiber.h"
-
 #include <string.h>
 
 enum {
@@ -10,8 +8,6 @@ enum {
     ID_BYTES_MAX = 64,
     INCLUDED_MAX = 20, /* attributes of one index */
     ALL_INCLUDED_MAX = 100,
-    TAG_KEY_CHARACTERS_MAX = 128,
-    TAG_VALUE_CHARACTERS_MAX = 256,
 };
 
 #define ATTRIBUTE_NAME KV_DYNAMO_FROM_TO(1, KV_DYNAMO_NAME_BYTES_MAX)
@@ -176,115 +172,6 @@ static struct kv_dynamo_schema read_schema(struct kv_dynamo_work *work,
     return schema;
 }
 
-/* ---------------------------------------------------------------- settings */
-
-static void read_throughput(struct kv_dynamo_work *work,
-                            struct kv_dynamo_list owner,
-                            struct kv_dynamo_throughput *throughput)
-{
-    for (size_t kind = 0; kind < KV_DYNAMO_THROUGHPUT_KINDS; kind++) {
-        const char *const *names = kv_dynamo_throughput_names[kind];
-        const struct kv_dynamo_list object =
-            kv_dynamo_object(work, kv_dynamo_find(owner, names[0]));
-
-        for (size_t i = 0; object.is_present && i < 2; i++) {
-            const struct kv_dynamo_json *units = kind == KV_DYNAMO_PROVISIONED
-                                                     ? kv_dynamo_need(work, object, names[1 + i])
-                                                     : kv_dynamo_find(object, names[1 + i]);
-
-            if (units) {
-                throughput->units[kind][i] = kv_dynamo_integer(
-                    work,
-                    units,
-                    KV_DYNAMO_FROM_TO(kind == KV_DYNAMO_ON_DEMAND ? -1 : 1, INT64_MAX));
-            }
-        }
-    }
-}
-
-static void check_billing_of(struct kv_dynamo_work *work,
-                             const struct kv_dynamo_table *table,
-                             struct kv_slice name,
-                             const struct kv_dynamo_throughput *throughput)
-{
-    if (table->is_on_demand != (throughput->units[KV_DYNAMO_PROVISIONED][0] == 0)) {
-        kv_dynamo_refuse(work,
-                         "%.*s %s ProvisionedThroughput when BillingMode is %s",
-                         KV_DYNAMO_SHOW(name),
-                         table->is_on_demand ? "cannot have" : "needs",
-                         kv_dynamo_billing_modes[table->is_on_demand]);
-    }
-}
-
-static void check_billing(struct kv_dynamo_work *work, const struct kv_dynamo_table *table)
-{
-    check_billing_of(work, table, table->name, &table->throughput);
-    for (size_t i = 0; i < table->n_indexes; i++) {
-        const struct kv_dynamo_index *index = &table->indexes[i];
-
-        if (!index->is_local && kv_dynamo_job_of(table, index) != KV_DYNAMO_DROP_INDEX) {
-            check_billing_of(work, table, index->name, &index->throughput);
-        }
-    }
-}
-
-static void refuse_missing_features(struct kv_dynamo_work *work, struct kv_dynamo_list request)
-{
-    static const char *const missing[][2] = {
-        {"ReplicaUpdates", "global tables"},
-        {"GlobalTableWitnessUpdates", "global tables"},
-        {"GlobalTableSourceArn", "global tables"},
-        {"MultiRegionConsistency", "global tables"},
-        {"VectorIndexes", "vector indexes"},
-        {"VectorIndexUpdates", "vector indexes"},
-        {"ResourcePolicy", "resource policies; grant rights to its users"},
-    };
-    const struct kv_dynamo_list stream =
-        kv_dynamo_object(work, kv_dynamo_find(request, "StreamSpecification"));
-
-    if (kv_dynamo_flag(work, kv_dynamo_find(stream, "StreamEnabled"))) {
-        kv_dynamo_refuse(
-            work, "StreamSpecification: kvd does not support Streams; watch the table's prefix");
-    }
-    for (size_t i = 0; i < sizeof missing / sizeof missing[0]; i++) {
-        if (kv_dynamo_find(request, missing[i][0])) {
-            kv_dynamo_refuse(work, "%s: kvd does not support %s", missing[i][0], missing[i][1]);
-        }
-    }
-}
-
-static void unprovision(struct kv_dynamo_throughput *throughput)
-{
-    throughput->units[KV_DYNAMO_PROVISIONED][0] = throughput->units[KV_DYNAMO_PROVISIONED][1] = 0;
-}
-
-static void read_settings(struct kv_dynamo_work *work,
-                          struct kv_dynamo_table *table,
-                          struct kv_dynamo_list request)
-{
-    const struct kv_dynamo_json *billing = kv_dynamo_find(request, "BillingMode");
-    const struct kv_dynamo_json *table_class = kv_dynamo_find(request, "TableClass");
-    const struct kv_dynamo_json *protection = kv_dynamo_find(request, "DeletionProtectionEnabled");
-
-    refuse_missing_features(work, request);
-    if (billing) {
-        table->is_on_demand = kv_dynamo_word(work, billing, kv_dynamo_billing_modes);
-    }
-    if (table_class) {
-        table->is_infrequent = kv_dynamo_word(work, table_class, kv_dynamo_classes);
-    }
-    if (protection) {
-        table->is_protected = kv_dynamo_flag(work, protection);
-    }
-    if (table->is_on_demand) {
-        unprovision(&table->throughput);
-        for (size_t i = 0; i < table->n_indexes; i++) {
-            unprovision(&table->indexes[i].throughput);
-        }
-    }
-    read_throughput(work, request, &table->throughput);
-}
-
 /* ---------------------------------------------------------------- indexes */
 
 const struct kv_dynamo_index *kv_dynamo_find_index(const struct kv_dynamo_table *table,
@@ -358,7 +245,7 @@ static struct kv_dynamo_index *add_index(struct kv_dynamo_work *work,
 
     index.schema = read_schema(work, table, object);
     read_projection(work, object, &index);
-    read_throughput(work, object, &index.throughput);
+    kv_dynamo_read_throughput(work, object, &index.throughput);
     for (size_t i = 0; i < table->n_indexes; i++) {
         n_included += table->indexes[i].included.count;
         n_global += !table->indexes[i].is_local;
@@ -451,86 +338,12 @@ static bool update_index(struct kv_dynamo_work *work,
     index = create.is_present ? add_index(work, table, create, false)
                               : need_global_index(work, table, drop.is_present ? drop : update);
     if (index && update.is_present) {
-        read_throughput(work, update, &index->throughput);
+        kv_dynamo_read_throughput(work, update, &index->throughput);
     } else if (index) {
         table->job = create.is_present ? KV_DYNAMO_FILL_INDEX : KV_DYNAMO_DROP_INDEX;
         table->job_index = index->number;
     }
     return !update.is_present;
-}
-
-/* ---------------------------------------------------------------- tags */
-
-static struct kv_slice
-read_tag_text(struct kv_dynamo_work *work, const struct kv_dynamo_json *json, bool is_key)
-{
-    const int64_t most = is_key ? TAG_KEY_CHARACTERS_MAX : TAG_VALUE_CHARACTERS_MAX;
-    const struct kv_slice text = kv_dynamo_string(work, json, KV_DYNAMO_FROM_TO(is_key, 4 * most));
-    int64_t n_characters = 0;
-
-    for (size_t i = 0; i < text.size; i++) {
-        n_characters += (text.data[i] & 0xc0) != 0x80;
-    }
-    if (n_characters > most) {
-        kv_dynamo_refuse(work,
-                         "The %s of a tag has at most %d characters: %.*s",
-                         is_key ? "Key" : "Value",
-                         (int)most,
-                         KV_DYNAMO_SHOW(text));
-    }
-    return text;
-}
-
-/* Returns n_tags for a new key. */
-static size_t place_of_tag(const struct kv_dynamo_table *table, struct kv_slice key)
-{
-    size_t i = 0;
-
-    while (i < table->n_tags && !kv_slice_equal(table->tags[i].key, key)) {
-        i++;
-    }
-    return i;
-}
-
-void kv_dynamo_add_tags(struct kv_dynamo_work *work,
-                        struct kv_dynamo_table *table,
-                        const struct kv_dynamo_json *tags)
-{
-    const struct kv_dynamo_list list =
-        kv_dynamo_array(work, tags, KV_DYNAMO_FROM_TO(0, KV_DYNAMO_TAGS_MAX));
-
-    for (size_t i = 0; i < list.count; i++) {
-        const struct kv_dynamo_list object = kv_dynamo_object(work, &list.at[i]);
-        const struct kv_slice key = read_tag_text(work, kv_dynamo_need(work, object, "Key"), true);
-        const size_t place = place_of_tag(table, key);
-
-        if (place == KV_DYNAMO_TAGS_MAX) {
-            kv_dynamo_refuse(work, "A table has at most %d Tags", KV_DYNAMO_TAGS_MAX);
-            return;
-        }
-        table->tags[place] = (struct kv_dynamo_tag){
-            key, read_tag_text(work, kv_dynamo_need(work, object, "Value"), false)};
-        table->n_tags += place == table->n_tags;
-    }
-}
-
-void kv_dynamo_remove_tags(struct kv_dynamo_work *work,
-                           struct kv_dynamo_table *table,
-                           const struct kv_dynamo_json *keys)
-{
-    const struct kv_dynamo_list list = kv_dynamo_array(work, keys, KV_DYNAMO_ANY);
-
-    for (size_t i = 0; i < list.count && kv_dynamo_ok(work); i++) {
-        const size_t place = place_of_tag(table, read_tag_text(work, &list.at[i], true));
-
-        if (place < table->n_tags) {
-            table->n_tags--;
-            memmove(table->tags + place,
-                    table->tags + place + 1,
-                    (table->n_tags - place) * sizeof *table->tags);
-        }
-        kv_fiber_step();
-    }
 }
 
 /* ---------------------------------------------------------------- whole definitions */
@@ -543,7 +356,7 @@ read_table(struct kv_dynamo_work *work, struct kv_dynamo_list request, bool is_s
     if (table) {
         memset(table, 0, sizeof *table);
         table->name = kv_dynamo_table_name(work, kv_dynamo_need(work, request, "TableName"));
-        read_settings(work, table, request);
+        kv_dynamo_read_settings(work, table, request);
         add_attributes(work, table, kv_dynamo_need(work, request, "AttributeDefinitions"));
         table->schema = read_schema(work, table, request);
         add_indexes(work, table, request, is_stored);
@@ -566,7 +379,7 @@ struct kv_dynamo_table *kv_dynamo_table_new(struct kv_dynamo_work *work,
                              "key attributes",
                              KV_DYNAMO_SHOW(unused));
         }
-        check_billing(work, table);
+        kv_dynamo_check_billing(work, table);
     }
     return kv_dynamo_ok(work) ? table : NULL;
 }
@@ -586,6 +399,8 @@ struct kv_dynamo_table *kv_dynamo_table_read(struct kv_dynamo_work *work, struct
             kv_dynamo_integer(work, kv_dynamo_find(object, "CreatedMs"), KV_DYNAMO_ANY);
         table->ttl_attribute =
             kv_dynamo_string(work, kv_dynamo_find(object, "TimeToLive"), ATTRIBUTE_NAME);
+        table->recovery_days = kv_dynamo_read_recovery(
+            work, kv_dynamo_find(object, "PointInTimeRecoverySpecification"));
         table->job = kv_dynamo_word(work, kv_dynamo_find(object, "Job"), kv_dynamo_jobs);
         table->job_index =
             (uint8_t)kv_dynamo_integer(work, kv_dynamo_find(object, "JobIndex"), INDEX_NUMBER);
@@ -611,7 +426,7 @@ bool kv_dynamo_table_update(struct kv_dynamo_work *work,
                         KV_DYNAMO_FROM_TO(0, KV_DYNAMO_INDEXES_MAX));
     size_t n_changes = actions.count, n_jobs = 0;
 
-    read_settings(work, table, request);
+    kv_dynamo_read_settings(work, table, request);
     add_attributes(work, table, kv_dynamo_find(request, "AttributeDefinitions"));
     for (size_t i = 0; i < actions.count; i++) {
         n_jobs += update_index(work, table, kv_dynamo_object(work, &actions.at[i]));
@@ -629,6 +444,6 @@ bool kv_dynamo_table_update(struct kv_dynamo_work *work,
                        "GlobalSecondaryIndexUpdates can create or delete only one index at a time");
     }
     drop_unused_attributes(table);
-    check_billing(work, table);
+    kv_dynamo_check_billing(work, table);
     return n_jobs > 0;
 }

@@ -63,6 +63,10 @@ struct kv_dynamo_table {
     enum kv_dynamo_job job;
     uint8_t job_index; /* a number */
     bool is_protected, is_on_demand, is_infrequent;
+    /* These three are only kept and shown. */
+    uint8_t recovery_days; /* 0: the table does not ask for point-in-time recovery */
+    bool asks_encryption;
+    struct kv_slice kms_key; /* an id, an alias or an ARN; empty: the default key */
     struct kv_dynamo_throughput throughput;
     size_t n_indexes, n_attributes, n_tags;
     struct kv_dynamo_index indexes[KV_DYNAMO_INDEXES_MAX];
@@ -95,6 +99,20 @@ struct kv_dynamo_table *kv_dynamo_table_read(struct kv_dynamo_work *work, struct
 bool kv_dynamo_table_update(struct kv_dynamo_work *work,
                             struct kv_dynamo_table *table,
                             struct kv_dynamo_list request);
+
+/* --- settings.c --- */
+/* Applies the settings of a CreateTable or UpdateTable request. */
+void kv_dynamo_read_settings(struct kv_dynamo_work *work,
+                             struct kv_dynamo_table *table,
+                             struct kv_dynamo_list request);
+/* Applies the kinds of throughput that the object of a table or an index names. */
+void kv_dynamo_read_throughput(struct kv_dynamo_work *work,
+                               struct kv_dynamo_list owner,
+                               struct kv_dynamo_throughput *throughput);
+/* Checks the throughput of the table and its indexes against the billing mode. */
+void kv_dynamo_check_billing(struct kv_dynamo_work *work, const struct kv_dynamo_table *table);
+/* Returns the recovery_days of a PointInTimeRecoverySpecification. Takes NULL. */
+uint8_t kv_dynamo_read_recovery(struct kv_dynamo_work *work, const struct kv_dynamo_json *json);
 void kv_dynamo_add_tags(struct kv_dynamo_work *work,
                         struct kv_dynamo_table *table,
                         const struct kv_dynamo_json *tags);
@@ -125,6 +143,7 @@ void kv_dynamo_table_describe(struct kv_json_writer *out,
                               const char *name,
                               const struct kv_dynamo_table *table,
                               const struct kv_dynamo_facts *facts);
+void kv_dynamo_recovery_describe(struct kv_json_writer *out, const struct kv_dynamo_table *table);
 void kv_dynamo_tags_write(struct kv_json_writer *out, const struct kv_dynamo_table *table);
 
 #endif

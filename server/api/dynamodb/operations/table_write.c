@@ -168,6 +168,53 @@ void kv_dynamo_tags_write(struct kv_json_writer *out, const struct kv_dynamo_tab
     kv_json_end_array(out);
 }
 
+static void write_encryption_and_recovery(struct kv_json_writer *out,
+                                          const struct kv_dynamo_table *table)
+{
+    if (table->asks_encryption) {
+        kv_json_begin_object(out, "SSESpecification");
+        kv_json_put_bool(out, "Enabled", true);
+        kv_json_put_text(out, "KMSMasterKeyId", table->kms_key);
+        kv_json_end_object(out);
+    }
+    if (table->recovery_days > 0) {
+        kv_json_begin_object(out, "PointInTimeRecoverySpecification");
+        kv_json_put_bool(out, "PointInTimeRecoveryEnabled", true);
+        kv_json_put_uint(out, "RecoveryPeriodInDays", table->recovery_days);
+        kv_json_end_object(out);
+    }
+}
+
+/* Shows the key as the client has named it. kvd has no default key, and invents no ARN. */
+static void describe_encryption(struct kv_json_writer *out, const struct kv_dynamo_table *table)
+{
+    if (table->asks_encryption) {
+        kv_json_begin_object(out, "SSEDescription");
+        kv_json_put_string(out, "Status", "ENABLED");
+        kv_json_put_string(out, "SSEType", "KMS");
+        if (table->kms_key.size > 0) {
+            kv_json_put_text(out, "KMSMasterKeyArn", table->kms_key);
+        }
+        kv_json_end_object(out);
+    }
+}
+
+/* Names no restorable times: only the backups of the whole cluster can restore a table. */
+void kv_dynamo_recovery_describe(struct kv_json_writer *out, const struct kv_dynamo_table *table)
+{
+    const char *status = table->recovery_days > 0 ? "ENABLED" : "DISABLED";
+
+    kv_json_begin_object(out, "ContinuousBackupsDescription");
+    kv_json_put_string(out, "ContinuousBackupsStatus", status);
+    kv_json_begin_object(out, "PointInTimeRecoveryDescription");
+    kv_json_put_string(out, "PointInTimeRecoveryStatus", status);
+    if (table->recovery_days > 0) {
+        kv_json_put_uint(out, "RecoveryPeriodInDays", table->recovery_days);
+    }
+    kv_json_end_object(out);
+    kv_json_end_object(out);
+}
+
 void kv_dynamo_table_write(struct kv_json_writer *out, const struct kv_dynamo_table *table)
 {
     kv_json_begin_object(out, NULL);
@@ -177,6 +224,7 @@ void kv_dynamo_table_write(struct kv_json_writer *out, const struct kv_dynamo_ta
     kv_json_put_string(out, "BillingMode", kv_dynamo_billing_modes[table->is_on_demand]);
     kv_json_put_string(out, "TableClass", kv_dynamo_classes[table->is_infrequent]);
     kv_dynamo_tags_write(out, table);
+    write_encryption_and_recovery(out, table);
     if (table->ttl_attribute.size > 0) {
         kv_json_put_text(out, "TimeToLive", table->ttl_attribute);
     }
@@ -195,6 +243,7 @@ void kv_dynamo_table_describe(struct kv_json_writer *out,
     kv_json_begin_object(out, name);
     write_common(out, table, facts);
     write_facts(out, table, NULL, facts);
+    describe_encryption(out, table);
     kv_json_put_string(
         out, "TableStatus", table->job == KV_DYNAMO_DROP_TABLE ? "DELETING" : "ACTIVE");
     kv_json_put_format(out,

@@ -338,6 +338,7 @@ static struct kv_dynamo_task *take_task(struct kv_dynamo_service *service)
     }
     task->service = service;
     task->work.has_grown = account;
+    task->work.is_strict = service->options.is_strict;
     kv_arena_init(&task->work.arena, KV_CALL_KEPT_BYTES_MAX);
     kv_arena_init(&task->side, KV_CALL_KEPT_BYTES_MAX);
     kv_buf_init(&task->response, RESPONSE_BYTES_MAX);

@@ -115,28 +115,30 @@ void kv_dynamo_task_end(struct kv_net_call *call);
 void kv_dynamo_tasks_trim(struct kv_dynamo_service *service);
 
 /* --- the operations --- */
-#define KV_DYNAMO_OPERATIONS(X)              \
-    X(GetItem, get_item)                     \
-    X(PutItem, write_put)                    \
-    X(UpdateItem, write_update)              \
-    X(DeleteItem, write_delete)              \
-    X(Query, query)                          \
-    X(Scan, scan)                            \
-    X(BatchGetItem, get_batch)               \
-    X(BatchWriteItem, write_batch)           \
-    X(TransactGetItems, get_transaction)     \
-    X(TransactWriteItems, write_transaction) \
-    X(CreateTable, create_table)             \
-    X(DescribeTable, describe_table)         \
-    X(ListTables, list_tables)               \
-    X(UpdateTable, update_table)             \
-    X(DeleteTable, delete_table)             \
-    X(UpdateTimeToLive, update_ttl)          \
-    X(DescribeTimeToLive, describe_ttl)      \
-    X(TagResource, tag)                      \
-    X(UntagResource, untag)                  \
-    X(ListTagsOfResource, list_tags)         \
-    X(DescribeContinuousBackups, describe_backups)
+#define KV_DYNAMO_OPERATIONS(X)                    \
+    X(GetItem, get_item)                           \
+    X(PutItem, write_put)                          \
+    X(UpdateItem, write_update)                    \
+    X(DeleteItem, write_delete)                    \
+    X(Query, query)                                \
+    X(Scan, scan)                                  \
+    X(BatchGetItem, get_batch)                     \
+    X(BatchWriteItem, write_batch)                 \
+    X(TransactGetItems, get_transaction)           \
+    X(TransactWriteItems, write_transaction)       \
+    X(CreateTable, create_table)                   \
+    X(DescribeTable, describe_table)               \
+    X(ListTables, list_tables)                     \
+    X(UpdateTable, update_table)                   \
+    X(DeleteTable, delete_table)                   \
+    X(UpdateTimeToLive, update_ttl)                \
+    X(DescribeTimeToLive, describe_ttl)            \
+    X(TagResource, tag)                            \
+    X(UntagResource, untag)                        \
+    X(ListTagsOfResource, list_tags)               \
+    X(DescribeContinuousBackups, describe_backups) \
+    X(UpdateContinuousBackups, update_backups)     \
+    X(DescribeLimits, describe_limits)
 
 #define KV_DYNAMO_DECLARE(name, function) void kv_dynamo_##function(struct kv_dynamo_task *task);
 KV_DYNAMO_OPERATIONS(KV_DYNAMO_DECLARE)
