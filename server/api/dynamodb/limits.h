@@ -17,6 +17,9 @@ enum {
     KV_DYNAMO_LOOKED_BYTES_MAX = 16 * 1024 * 1024,
     KV_DYNAMO_PARTITION_KEY_BYTES_MAX = 2048,
     KV_DYNAMO_SORT_KEY_BYTES_MAX = 1024,
+    /* The attributes of a global index's partition key, or of its sort key; then of both. */
+    KV_DYNAMO_KEY_PARTS_MAX = 4,
+    KV_DYNAMO_KEY_ATTRIBUTES_MAX = 2 * KV_DYNAMO_KEY_PARTS_MAX,
     KV_DYNAMO_NAME_BYTES_MAX = 255, /* of a table, an index or a key attribute */
     KV_DYNAMO_GLOBAL_INDEXES_MAX = 20,
     KV_DYNAMO_LOCAL_INDEXES_MAX = 5,

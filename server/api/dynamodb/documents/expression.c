@@ -127,12 +127,25 @@ static bool read_key_term(const struct kv_dynamo_instruction *relation,
     return true;
 }
 
+/* Returns false if the attribute has a term, or if no key has so many attributes. */
+static bool add_key_term(struct kv_dynamo_expressions *expressions,
+                         const struct kv_dynamo_key_term *term)
+{
+    bool is_new = expressions->n_key_terms < KV_DYNAMO_KEY_ATTRIBUTES_MAX;
+
+    for (size_t i = 0; is_new && i < expressions->n_key_terms; i++) {
+        is_new = !kv_slice_equal(expressions->key_terms[i].name, term->name);
+    }
+    if (is_new) {
+        expressions->key_terms[expressions->n_key_terms++] = *term;
+    }
+    return is_new;
+}
+
 static bool read_key_terms(struct kv_dynamo_work *work,
                            const struct kv_dynamo_program *program,
                            struct kv_dynamo_expressions *expressions)
 {
-    struct kv_dynamo_key_term *terms = expressions->key_terms;
-
     if (!program) {
         return kv_dynamo_refuse(
             work, "Either the KeyConditions or KeyConditionExpression parameter must be specified");
@@ -154,13 +167,12 @@ static bool read_key_terms(struct kv_dynamo_work *work,
                                     program->parameter,
                                     kv_dynamo_op_name(op));
         }
-        if (expressions->n_key_terms == 2 || kv_slice_equal(terms[0].name, term.name)) {
+        if (!add_key_term(expressions, &term)) {
             return kv_dynamo_refuse(work,
                                     "%s must only contain one condition per key; attribute: %.*s",
                                     program->parameter,
                                     KV_DYNAMO_SHOW(term.name));
         }
-        terms[expressions->n_key_terms++] = term;
     }
     return true;
 }

@@ -39,7 +39,7 @@ struct kv_dynamo_expressions {
     const struct kv_dynamo_program *condition; /* or the filter */
     const struct kv_dynamo_program *update;
     const struct kv_dynamo_program *projection;
-    struct kv_dynamo_key_term key_terms[2]; /* of different attributes */
+    struct kv_dynamo_key_term key_terms[KV_DYNAMO_KEY_ATTRIBUTES_MAX]; /* of different attributes */
     size_t n_key_terms;
 };
 

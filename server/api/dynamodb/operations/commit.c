@@ -245,11 +245,10 @@ static void add_collection_count(struct kv_dynamo_txn *txn, const struct kv_dyna
 {
     struct kv_dynamo_work *work = &txn->task->work;
     const struct kv_dynamo_order order = {.table = action->use->table};
-    const struct kv_dynamo_value *partition =
-        kv_dynamo_attribute(action->given, order.table->schema.at[0].name);
+    const struct kv_dynamo_key_values partition = {
+        {kv_dynamo_attribute(action->given, order.table->schema.at[0].name)}, 1};
 
-    kv_dynamo_txn_count(
-        txn, kv_dynamo_prefixed(work, kv_dynamo_key_prefix(work, order, partition, NULL)));
+    kv_dynamo_txn_count(txn, kv_dynamo_key_span(work, order, &partition));
 }
 
 /* Makes the trees of one action, and frees those of the last: a tree can be many times as large as

@@ -13,9 +13,10 @@ _Static_assert(KV_DYNAMO_PREFIX_BYTES_MAX + KV_DYNAMO_NAME_BYTES_MAX + 1 + ORDER
                    KV_KEY_BYTES_MAX,
                "every item has a key");
 
+/* By role, for all its attributes together. */
 static const size_t key_bytes_max[] = {KV_DYNAMO_PARTITION_KEY_BYTES_MAX,
                                        KV_DYNAMO_SORT_KEY_BYTES_MAX};
-/* Follows the sort key of an entry, in which a zero byte is 00 FF. */
+/* Follows each attribute of an entry's sort key, in which a zero byte is 00 FF. */
 static const uint8_t sort_key_end[] = {0, 1};
 static const struct kv_slice none;
 
@@ -126,21 +127,23 @@ struct kv_dynamo_span kv_dynamo_segment(struct kv_dynamo_work *work,
 
 /* ---------------------------------------------------------------- items and entries */
 
-static bool fits(struct kv_dynamo_order order, size_t role, const struct kv_dynamo_value *value)
+static bool
+fits(const struct kv_dynamo_schema *schema, size_t position, const struct kv_dynamo_value *value)
 {
-    return value && value->type == kv_dynamo_schema_of(order)->at[role].type &&
-           value->bytes.size > 0 && value->bytes.size <= key_bytes_max[role];
+    return value && value->type == schema->at[position].type && value->bytes.size > 0 &&
+           value->bytes.size <= key_bytes_max[kv_dynamo_role_at(schema, position)];
 }
 
 bool kv_dynamo_check_key(struct kv_dynamo_work *work,
                          struct kv_dynamo_order order,
-                         size_t role,
+                         size_t position,
                          const struct kv_dynamo_value *value)
 {
-    const struct kv_dynamo_key_attribute *key = &kv_dynamo_schema_of(order)->at[role];
+    const struct kv_dynamo_schema *schema = kv_dynamo_schema_of(order);
+    const struct kv_dynamo_key_attribute *key = &schema->at[position];
     const struct kv_slice owner = order.index ? order.index->name : order.table->name;
 
-    if (fits(order, role, value)) {
+    if (fits(schema, position, value)) {
         return true;
     }
     if (!value || value->type != key->type) {
@@ -158,7 +161,63 @@ bool kv_dynamo_check_key(struct kv_dynamo_work *work,
         KV_DYNAMO_SHOW(key->name),
         KV_DYNAMO_SHOW(owner),
         value->bytes.size,
-        key_bytes_max[role]);
+        key_bytes_max[kv_dynamo_role_at(schema, position)]);
+}
+
+enum strictness { ANY, FIT_IF_PRESENT, REQUIRED };
+
+/* Checks the sizes of an index's keys of several attributes. Each value fits its attribute. */
+static bool fit_together(struct kv_dynamo_work *work,
+                         struct kv_dynamo_order order,
+                         const struct kv_dynamo_key_values *values,
+                         enum strictness strictness)
+{
+    const struct kv_dynamo_schema *schema = &order.index->schema;
+    size_t bytes[] = {0, 0};
+
+    for (size_t i = 0; i < values->count; i++) {
+        const struct kv_dynamo_value *value = values->at[i];
+        const enum kv_dynamo_role role = kv_dynamo_role_at(schema, i);
+
+        bytes[role] +=
+            value->type == KV_DYNAMO_N ? kv_dynamo_number_bytes(value->bytes) : value->bytes.size;
+        if (bytes[role] <= key_bytes_max[role]) {
+            continue;
+        }
+        if (strictness != ANY) {
+            kv_dynamo_refuse(work,
+                             "The %s attributes of index %.*s have %zu bytes up to %.*s: their "
+                             "size limit is %zu together",
+                             kv_dynamo_roles[role],
+                             KV_DYNAMO_SHOW(order.index->name),
+                             bytes[role],
+                             KV_DYNAMO_SHOW(schema->at[i].name),
+                             key_bytes_max[role]);
+        }
+        return false;
+    }
+    return true;
+}
+
+static bool all_fit(struct kv_dynamo_work *work,
+                    struct kv_dynamo_order order,
+                    const struct kv_dynamo_key_values *values,
+                    enum strictness strictness)
+{
+    const struct kv_dynamo_schema *schema = kv_dynamo_schema_of(order);
+    bool do_fit = true;
+
+    for (size_t i = 0; i < values->count; i++) {
+        if (fits(schema, i, values->at[i])) {
+            continue;
+        }
+        if (strictness == REQUIRED || (strictness == FIT_IF_PRESENT && values->at[i])) {
+            kv_dynamo_check_key(work, order, i, values->at[i]);
+        }
+        do_fit = false;
+    }
+    return do_fit && (!order.index || !kv_dynamo_is_composite(schema) ||
+                      fit_together(work, order, values, strictness));
 }
 
 static struct kv_slice ordered_bytes(const struct kv_dynamo_value *value, uint8_t *room)
@@ -167,52 +226,82 @@ static struct kv_slice ordered_bytes(const struct kv_dynamo_value *value, uint8_
                                       : value->bytes;
 }
 
-struct kv_slice kv_dynamo_key_prefix(struct kv_dynamo_work *work,
-                                     struct kv_dynamo_order order,
-                                     const struct kv_dynamo_value *partition,
-                                     const struct kv_dynamo_value *sort)
+static uint8_t *append_escaped(uint8_t *to, struct kv_slice bytes)
 {
-    uint8_t numbers[2][KV_DYNAMO_NUMBER_KEY_BYTES_MAX];
-    const struct kv_slice prefix = kv_dynamo_table_prefix(order.table);
-    const struct kv_slice first = ordered_bytes(partition, numbers[0]);
-    const struct kv_slice second = sort ? ordered_bytes(sort, numbers[1]) : none;
-    uint8_t *key = kv_dynamo_alloc(work,
-                                   prefix.size + ORDER_BYTES_MAX + HASH_BYTES + LENGTH_BYTES +
-                                       first.size + 2 * second.size,
-                                   1);
-    uint8_t *at;
+    for (size_t i = 0; i < bytes.size; i++) {
+        *to++ = bytes.data[i];
+        if (bytes.data[i] == 0) {
+            *to++ = 0xff;
+        }
+    }
+    return to;
+}
 
+/* Returns a key up to the last byte of the last value. All values fit. */
+static struct kv_slice encode(struct kv_dynamo_work *work,
+                              struct kv_dynamo_order order,
+                              const struct kv_dynamo_key_values *values)
+{
+    const size_t n_partition = kv_dynamo_schema_of(order)->n_partition, count = values->count;
+    const struct kv_slice prefix = kv_dynamo_table_prefix(order.table);
+    uint8_t numbers[KV_DYNAMO_KEY_ATTRIBUTES_MAX][KV_DYNAMO_NUMBER_KEY_BYTES_MAX];
+    struct kv_slice parts[KV_DYNAMO_KEY_ATTRIBUTES_MAX];
+    size_t size = prefix.size + ORDER_BYTES_MAX + HASH_BYTES;
+    uint64_t hash = 0;
+    uint8_t *key, *at;
+
+    for (size_t i = 0; i < count; i++) {
+        parts[i] = ordered_bytes(values->at[i], numbers[i]);
+        if (i < n_partition) {
+            hash = XXH3_64bits_withSeed(parts[i].data, parts[i].size, hash);
+            size += LENGTH_BYTES + parts[i].size;
+        } else {
+            size += (i > n_partition ? sizeof sort_key_end : 0) + 2 * parts[i].size;
+        }
+    }
+    key = kv_dynamo_alloc(work, size, 1);
     if (!key) {
         return none;
     }
     at = append_order(append(key, prefix), order);
-    kv_put_u64_be(at, XXH3_64bits(first.data, first.size));
-    kv_put_u16_be(at + HASH_BYTES, (uint16_t)first.size);
-    at = append(at + HASH_BYTES + LENGTH_BYTES, first);
-    for (size_t i = 0; i < second.size; i++) {
-        *at++ = second.data[i];
-        if (second.data[i] == 0 && order.index) {
-            *at++ = 0xff;
+    kv_put_u64_be(at, hash);
+    at += HASH_BYTES;
+    for (size_t i = 0; i < count; i++) {
+        if (i < n_partition) {
+            kv_put_u16_be(at, (uint16_t)parts[i].size);
+            at += LENGTH_BYTES;
+        } else if (i > n_partition) {
+            at = append(at, kv_slice_of(sort_key_end, sizeof sort_key_end));
         }
+        at = order.index && i >= n_partition ? append_escaped(at, parts[i]) : append(at, parts[i]);
     }
     return kv_slice_of(key, (size_t)(at - key));
 }
 
+struct kv_dynamo_span kv_dynamo_prefix_span(struct kv_dynamo_work *work,
+                                            struct kv_dynamo_order order,
+                                            const struct kv_dynamo_key_values *values)
+{
+    return kv_dynamo_prefixed(
+        work, all_fit(work, order, values, REQUIRED) ? encode(work, order, values) : none);
+}
+
 struct kv_dynamo_span kv_dynamo_key_span(struct kv_dynamo_work *work,
                                          struct kv_dynamo_order order,
-                                         const struct kv_dynamo_value *partition,
-                                         const struct kv_dynamo_value *sort)
+                                         const struct kv_dynamo_key_values *values)
 {
-    const struct kv_slice key = kv_dynamo_key_prefix(work, order, partition, sort);
+    const struct kv_slice key =
+        all_fit(work, order, values, REQUIRED) ? encode(work, order, values) : none;
 
+    if (values->count == kv_dynamo_schema_of(order)->n_partition) {
+        return kv_dynamo_prefixed(work, key);
+    }
     if (order.index) {
         return kv_dynamo_prefixed(
             work, kv_dynamo_join(work, key, kv_slice_of(sort_key_end, sizeof sort_key_end)));
     }
     return (struct kv_dynamo_span){key, kv_dynamo_next_key(work, key)};
 }
-
-enum strictness { ANY, FIT_IF_PRESENT, REQUIRED };
 
 /* Returns the prefix for the key attributes of an item, if all fit. */
 static struct kv_slice prefix_of(struct kv_dynamo_work *work,
@@ -221,17 +310,12 @@ static struct kv_slice prefix_of(struct kv_dynamo_work *work,
                                  enum strictness strictness)
 {
     const struct kv_dynamo_schema *schema = kv_dynamo_schema_of(order);
-    const struct kv_dynamo_value *values[2] = {NULL, NULL};
-    bool all_fit = true;
+    struct kv_dynamo_key_values values = {.count = schema->count};
 
-    for (size_t i = 0; i < 2 && i < schema->count; i++) {
-        values[i] = kv_dynamo_attribute(item, schema->at[i].name);
-        if (strictness == REQUIRED || (strictness == FIT_IF_PRESENT && values[i])) {
-            kv_dynamo_check_key(work, order, i, values[i]);
-        }
-        all_fit = all_fit && fits(order, i, values[i]);
+    for (size_t i = 0; i < values.count; i++) {
+        values.at[i] = kv_dynamo_attribute(item, schema->at[i].name);
     }
-    return all_fit && values[0] ? kv_dynamo_key_prefix(work, order, values[0], values[1]) : none;
+    return all_fit(work, order, &values, strictness) ? encode(work, order, &values) : none;
 }
 
 struct kv_slice kv_dynamo_item_key(struct kv_dynamo_work *work,
@@ -257,7 +341,7 @@ static struct kv_slice entry_key(struct kv_dynamo_work *work,
         kv_dynamo_refuse(
             work,
             "The key attribute %.*s is too long for index %.*s: each zero byte counts twice",
-            KV_DYNAMO_SHOW(order.index->schema.at[1].name),
+            KV_DYNAMO_SHOW(order.index->schema.at[order.index->schema.count - 1].name),
             KV_DYNAMO_SHOW(order.index->name));
     }
     kv_put_u64_be(at, hash.high64);

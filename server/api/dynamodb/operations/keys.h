@@ -45,22 +45,25 @@ struct kv_dynamo_span kv_dynamo_segment(struct kv_dynamo_work *work,
                                         uint64_t count);
 
 /* --- items and entries --- */
-/* Checks a value for the partition key (0) or the sort key (1). */
+/* Values for the first attributes of a key schema: at least for those of its partition key. */
+struct kv_dynamo_key_values {
+    const struct kv_dynamo_value *at[KV_DYNAMO_KEY_ATTRIBUTES_MAX];
+    size_t count;
+};
+
+/* Checks a value for the attribute at this position of the key schema. */
 bool kv_dynamo_check_key(struct kv_dynamo_work *work,
                          struct kv_dynamo_order order,
-                         size_t role,
+                         size_t position,
                          const struct kv_dynamo_value *value);
-/* Returns the prefix of the keys whose sort key begins with `sort`, which may be NULL. Both values
- * are checked ones. */
-struct kv_slice kv_dynamo_key_prefix(struct kv_dynamo_work *work,
-                                     struct kv_dynamo_order order,
-                                     const struct kv_dynamo_value *partition,
-                                     const struct kv_dynamo_value *sort);
-/* Returns the keys that have exactly these values. */
+/* Checks the values, and returns the keys that have them. */
 struct kv_dynamo_span kv_dynamo_key_span(struct kv_dynamo_work *work,
                                          struct kv_dynamo_order order,
-                                         const struct kv_dynamo_value *partition,
-                                         const struct kv_dynamo_value *sort);
+                                         const struct kv_dynamo_key_values *values);
+/* The same, but the last value, if it is of the sort key, is only the attribute's beginning. */
+struct kv_dynamo_span kv_dynamo_prefix_span(struct kv_dynamo_work *work,
+                                            struct kv_dynamo_order order,
+                                            const struct kv_dynamo_key_values *values);
 /* Checks the key attributes of an item, and returns its key. */
 struct kv_slice kv_dynamo_item_key(struct kv_dynamo_work *work,
                                    const struct kv_dynamo_table *table,

@@ -75,9 +75,11 @@ static const struct kv_dynamo_value *keep(struct kv_dynamo_work *work,
                                           bool (*is_kept)(struct kv_dynamo_order order,
                                                           struct kv_slice name))
 {
-    /* The map itself, two keys of the table, two of the index, and what it includes. */
+    const size_t n_of_index =
+        order.index ? order.index->schema.count + order.index->included.count : 0;
+    /* The first is the map itself. */
     struct kv_dynamo_value *values =
-        kv_dynamo_alloc(work, 5 + (order.index ? order.index->included.count : 0), sizeof *values);
+        kv_dynamo_alloc(work, 1 + order.table->schema.count + n_of_index, sizeof *values);
 
     if (!values) {
         return NULL;

@@ -84,6 +84,17 @@ bool kv_dynamo_is_key(const struct kv_dynamo_schema *schema, struct kv_slice nam
     return find_attribute(schema->at, schema->count, name);
 }
 
+bool kv_dynamo_is_any_key(const struct kv_dynamo_table *table, struct kv_slice name)
+{
+    bool is_key = kv_dynamo_is_key(&table->schema, name);
+
+    for (size_t i = 0; i < table->n_indexes && !is_key; i++) {
+        is_key = kv_dynamo_is_key(&table->indexes[i].schema, name);
+    }
+    return is_key;
+}
+
+/* Makes a new array, because copies of a table share the old one. */
 static void add_attributes(struct kv_dynamo_work *work,
                            struct kv_dynamo_table *table,
                            const struct kv_dynamo_json *json)
@@ -91,8 +102,16 @@ static void add_attributes(struct kv_dynamo_work *work,
     static const char *const types[] = {"S", "N", "B", NULL};
     const struct kv_dynamo_list list =
         kv_dynamo_array(work, json, KV_DYNAMO_FROM_TO(0, KV_DYNAMO_ATTRIBUTES_MAX));
-    const struct kv_dynamo_key_attribute *first_new = table->attributes + table->n_attributes;
+    const size_t n_old = table->n_attributes;
+    struct kv_dynamo_key_attribute *all = kv_dynamo_alloc(work, n_old + list.count, sizeof *all);
 
+    if (!all) {
+        return;
+    }
+    for (size_t i = 0; i < n_old; i++) {
+        all[i] = table->attributes[i];
+    }
+    table->attributes = all;
     for (size_t i = 0; i < list.count; i++) {
         const struct kv_dynamo_list object = kv_dynamo_object(work, &list.at[i]);
         const struct kv_slice name =
@@ -102,49 +121,29 @@ static void add_attributes(struct kv_dynamo_work *work,
         const struct kv_dynamo_key_attribute *known =
             find_attribute(table->attributes, table->n_attributes, name);
 
-        if (known && (known >= first_new || known->type != type)) {
+        if (known && (known >= all + n_old || known->type != type)) {
             kv_dynamo_refuse(work,
                              "AttributeDefinitions: %.*s is already defined, with type %s",
                              KV_DYNAMO_SHOW(name),
                              types[known->type]);
-        } else if (!known && table->n_attributes == KV_DYNAMO_ATTRIBUTES_MAX) {
-            kv_dynamo_refuse(work, "AttributeDefinitions has more attributes than keys can use");
         } else if (!known) {
-            table->attributes[table->n_attributes++] = (struct kv_dynamo_key_attribute){name, type};
+            all[table->n_attributes++] = (struct kv_dynamo_key_attribute){name, type};
         }
     }
 }
 
-/* Returns the name of one that was dropped; it is empty if all are used. */
-static struct kv_slice drop_unused_attributes(struct kv_dynamo_table *table)
-{
-    struct kv_slice dropped = {0};
-    size_t n = 0;
-
-    for (size_t i = 0; i < table->n_attributes; i++) {
-        const struct kv_slice name = table->attributes[i].name;
-        bool is_used = kv_dynamo_is_key(&table->schema, name);
-
-        for (size_t j = 0; j < table->n_indexes && !is_used; j++) {
-            is_used = kv_dynamo_is_key(&table->indexes[j].schema, name);
-        }
-        if (is_used) {
-            table->attributes[n++] = table->attributes[i];
-        } else {
-            dropped = name;
-        }
-    }
-    table->n_attributes = n;
-    return dropped;
-}
-
+/* parts_max: the attributes that each of the two keys may have. */
 static struct kv_dynamo_schema read_schema(struct kv_dynamo_work *work,
                                            const struct kv_dynamo_table *table,
-                                           struct kv_dynamo_list owner)
+                                           struct kv_dynamo_list owner,
+                                           size_t parts_max)
 {
-    const struct kv_dynamo_list list = kv_dynamo_array(
-        work, kv_dynamo_need(work, owner, "KeySchema"), KV_DYNAMO_FROM_TO(1, INT64_MAX));
-    struct kv_dynamo_schema schema = {0};
+    const struct kv_dynamo_list list =
+        kv_dynamo_array(work,
+                        kv_dynamo_need(work, owner, "KeySchema"),
+                        KV_DYNAMO_FROM_TO(1, KV_DYNAMO_KEY_ATTRIBUTES_MAX));
+    struct kv_dynamo_key_attribute *at = kv_dynamo_alloc(work, list.count, sizeof *at);
+    struct kv_dynamo_schema schema = {.at = at};
 
     for (size_t i = 0; i < list.count && kv_dynamo_ok(work); i++) {
         const struct kv_dynamo_list object = kv_dynamo_object(work, &list.at[i]);
@@ -152,21 +151,32 @@ static struct kv_dynamo_schema read_schema(struct kv_dynamo_work *work,
             kv_dynamo_string(work, kv_dynamo_need(work, object, "AttributeName"), ATTRIBUTE_NAME);
         const struct kv_dynamo_key_attribute *attribute =
             find_attribute(table->attributes, table->n_attributes, name);
+        const enum kv_dynamo_role role =
+            kv_dynamo_word(work, kv_dynamo_need(work, object, "KeyType"), kv_dynamo_roles);
+        const size_t n_sort = schema.count - schema.n_partition;
 
-        if (kv_dynamo_word(work, kv_dynamo_need(work, object, "KeyType"), kv_dynamo_roles) != i) {
+        if (role == KV_DYNAMO_HASH ? n_sort > 0 : i == 0) {
             kv_dynamo_refuse(work,
-                             "Invalid KeySchema at %.*s: one HASH key comes first, and one RANGE "
-                             "key may follow. Keys of several attributes are not supported",
+                             "Invalid KeySchema at %.*s: the HASH key must precede the RANGE key",
                              KV_DYNAMO_SHOW(name));
+        } else if ((role == KV_DYNAMO_HASH ? schema.n_partition : n_sort) == parts_max) {
+            kv_dynamo_refuse(work,
+                             "Invalid KeySchema at %.*s: a %s key has one attribute, or up to %d "
+                             "in a global secondary index",
+                             KV_DYNAMO_SHOW(name),
+                             kv_dynamo_roles[role],
+                             KV_DYNAMO_KEY_PARTS_MAX);
         } else if (!attribute) {
             kv_dynamo_refuse(work,
                              "Invalid KeySchema: %.*s is not in AttributeDefinitions",
                              KV_DYNAMO_SHOW(name));
         } else if (kv_dynamo_is_key(&schema, name)) {
-            kv_dynamo_refuse(
-                work, "Invalid KeySchema: %.*s is both HASH and RANGE key", KV_DYNAMO_SHOW(name));
+            kv_dynamo_refuse(work,
+                             "Invalid KeySchema: two elements have the same name %.*s",
+                             KV_DYNAMO_SHOW(name));
         } else {
-            schema.at[schema.count++] = *attribute;
+            at[schema.count++] = *attribute;
+            schema.n_partition += role == KV_DYNAMO_HASH;
         }
     }
     return schema;
@@ -203,7 +213,6 @@ void kv_dynamo_end_job(struct kv_dynamo_table *table)
         }
     }
     table->n_indexes = n;
-    drop_unused_attributes(table);
     if (table->job == KV_DYNAMO_STOP_TTL) {
         table->ttl_attribute.size = 0;
     }
@@ -243,7 +252,7 @@ static struct kv_dynamo_index *add_index(struct kv_dynamo_work *work,
     size_t n_included = 0, n_global = 0;
     uint32_t numbers = 0;
 
-    index.schema = read_schema(work, table, object);
+    index.schema = read_schema(work, table, object, is_local ? 1 : KV_DYNAMO_KEY_PARTS_MAX);
     read_projection(work, object, &index);
     kv_dynamo_read_throughput(work, object, &index.throughput);
     for (size_t i = 0; i < table->n_indexes; i++) {
@@ -358,7 +367,7 @@ read_table(struct kv_dynamo_work *work, struct kv_dynamo_list request, bool is_s
         table->name = kv_dynamo_table_name(work, kv_dynamo_need(work, request, "TableName"));
         kv_dynamo_read_settings(work, table, request);
         add_attributes(work, table, kv_dynamo_need(work, request, "AttributeDefinitions"));
-        table->schema = read_schema(work, table, request);
+        table->schema = read_schema(work, table, request, 1);
         add_indexes(work, table, request, is_stored);
         kv_dynamo_add_tags(work, table, kv_dynamo_find(request, "Tags"));
     }
@@ -370,17 +379,18 @@ struct kv_dynamo_table *kv_dynamo_table_new(struct kv_dynamo_work *work,
 {
     struct kv_dynamo_table *table = read_table(work, request, false);
 
-    if (table) {
-        const struct kv_slice unused = drop_unused_attributes(table);
-
-        if (unused.size > 0) {
+    if (!table) {
+        return NULL;
+    }
+    for (size_t i = 0; i < table->n_attributes; i++) {
+        if (!kv_dynamo_is_any_key(table, table->attributes[i].name)) {
             kv_dynamo_refuse(work,
                              "AttributeDefinitions has %.*s, which is in no KeySchema: define only "
                              "key attributes",
-                             KV_DYNAMO_SHOW(unused));
+                             KV_DYNAMO_SHOW(table->attributes[i].name));
         }
-        kv_dynamo_check_billing(work, table);
     }
+    kv_dynamo_check_billing(work, table);
     return kv_dynamo_ok(work) ? table : NULL;
 }
 
@@ -443,7 +453,6 @@ bool kv_dynamo_table_update(struct kv_dynamo_work *work,
                        KV_DYNAMO_LIMIT,
                        "GlobalSecondaryIndexUpdates can create or delete only one index at a time");
     }
-    drop_unused_attributes(table);
     kv_dynamo_check_billing(work, table);
     return n_jobs > 0;
 }

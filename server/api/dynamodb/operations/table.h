@@ -8,7 +8,8 @@
 enum {
     KV_DYNAMO_FORMAT = 1, /* of the definition, and of all keys of its table */
     KV_DYNAMO_INDEXES_MAX = KV_DYNAMO_GLOBAL_INDEXES_MAX + KV_DYNAMO_LOCAL_INDEXES_MAX,
-    KV_DYNAMO_ATTRIBUTES_MAX = 2 * (1 + KV_DYNAMO_INDEXES_MAX),
+    KV_DYNAMO_ATTRIBUTES_MAX = 2 + KV_DYNAMO_LOCAL_INDEXES_MAX +
+                               KV_DYNAMO_GLOBAL_INDEXES_MAX * KV_DYNAMO_KEY_ATTRIBUTES_MAX,
 };
 
 struct kv_dynamo_key_attribute {
@@ -16,11 +17,25 @@ struct kv_dynamo_key_attribute {
     enum kv_dynamo_type type;
 };
 
-/* The partition key, and perhaps a sort key. */
+/* The attributes of the partition key, then those of the sort key, if there is one. */
 struct kv_dynamo_schema {
-    struct kv_dynamo_key_attribute at[2];
-    size_t count;
+    const struct kv_dynamo_key_attribute *at;
+    uint32_t count, n_partition;
 };
+
+enum kv_dynamo_role { KV_DYNAMO_HASH, KV_DYNAMO_RANGE };
+
+static inline enum kv_dynamo_role kv_dynamo_role_at(const struct kv_dynamo_schema *schema,
+                                                    size_t position)
+{
+    return position < schema->n_partition ? KV_DYNAMO_HASH : KV_DYNAMO_RANGE;
+}
+
+/* Tells whether either key has several attributes. Only a global index can have such a key. */
+static inline bool kv_dynamo_is_composite(const struct kv_dynamo_schema *schema)
+{
+    return schema->n_partition > 1 || schema->count > 2;
+}
 
 /* Is shown, and never enforced. */
 enum { KV_DYNAMO_PROVISIONED, KV_DYNAMO_ON_DEMAND, KV_DYNAMO_WARM, KV_DYNAMO_THROUGHPUT_KINDS };
@@ -70,7 +85,7 @@ struct kv_dynamo_table {
     struct kv_dynamo_throughput throughput;
     size_t n_indexes, n_attributes, n_tags;
     struct kv_dynamo_index indexes[KV_DYNAMO_INDEXES_MAX];
-    struct kv_dynamo_key_attribute attributes[KV_DYNAMO_ATTRIBUTES_MAX];
+    const struct kv_dynamo_key_attribute *attributes; /* after a change, also some of no key */
     struct kv_dynamo_tag tags[KV_DYNAMO_TAGS_MAX];
 };
 
@@ -85,6 +100,8 @@ struct kv_slice kv_dynamo_table_name(struct kv_dynamo_work *work,
 const struct kv_dynamo_index *kv_dynamo_find_index(const struct kv_dynamo_table *table,
                                                    struct kv_slice name);
 bool kv_dynamo_is_key(const struct kv_dynamo_schema *schema, struct kv_slice name);
+/* The same for the table and all its indexes. */
+bool kv_dynamo_is_any_key(const struct kv_dynamo_table *table, struct kv_slice name);
 /* Returns the job of the table if it is about this index. */
 enum kv_dynamo_job kv_dynamo_job_of(const struct kv_dynamo_table *table,
                                     const struct kv_dynamo_index *index);

@@ -22,10 +22,10 @@ const char *const kv_dynamo_throughput_names[][3] = {
 static void write_schema(struct kv_json_writer *out, const struct kv_dynamo_schema *schema)
 {
     kv_json_begin_array(out, "KeySchema");
-    for (size_t i = 0; i < schema->count && kv_dynamo_roles[i]; i++) {
+    for (size_t i = 0; i < schema->count; i++) {
         kv_json_begin_object(out, NULL);
         kv_json_put_text(out, "AttributeName", schema->at[i].name);
-        kv_json_put_string(out, "KeyType", kv_dynamo_roles[i]);
+        kv_json_put_string(out, "KeyType", kv_dynamo_roles[kv_dynamo_role_at(schema, i)]);
         kv_json_end_object(out);
     }
     kv_json_end_array(out);
@@ -129,6 +129,9 @@ static void write_common(struct kv_json_writer *out,
     kv_json_put_text(out, "TableId", table->id);
     kv_json_begin_array(out, "AttributeDefinitions");
     for (size_t i = 0; i < table->n_attributes; i++) {
+        if (!kv_dynamo_is_any_key(table, table->attributes[i].name)) {
+            continue;
+        }
         kv_json_begin_object(out, NULL);
         kv_json_put_text(out, "AttributeName", table->attributes[i].name);
         kv_json_put_string(out, "AttributeType", kv_dynamo_type_names[table->attributes[i].type]);

@@ -365,7 +365,9 @@ static void key_conditions_become_terms(void **state)
         {"begins_with(:s, p)", "must compare"},
         {"s BETWEEN :1 AND p", "must compare"},
         {"s > :1 AND s < :2", "attribute: s"},
-        {"p = :1 AND s = :1 AND t = :1", "attribute: t"},
+        {"p = :1 AND s = :1 AND s = :1", "attribute: s"},
+        {"a=:1 AND b=:1 AND c=:1 AND d=:1 AND e=:1 AND f=:1 AND g=:1 AND h=:1 AND t=:1",
+         "attribute: t"},
     };
     const struct kv_dynamo_expressions query =
         compile(KV_DYNAMO_TAKES_QUERY,
