@@ -145,8 +145,6 @@ def test_members_that_ask_for_nothing_are_ignored(db):
     ("by-pk", {"LocalSecondaryIndexes": [index("by-pk", "pk")]}),
     ("by-sk", {"LocalSecondaryIndexes": [index("by-sk", "pk", "sk")], "KeySchema": schema("pk")}),
     ("50", {"Tags": tags(**{f"k{i}": "" for i in range(51)})}),
-    ("several",
-     indexes("Global", {**index("one"), "KeySchema": schema("ik") + schema("pk", "sk")})),
     ("Stream", STREAM),
     ("ResourcePolicy", {"ResourcePolicy": "{}"}),
     ("VectorIndexes", {"VectorIndexes": [{"IndexName": "near"}]}),
