@@ -24,6 +24,8 @@
     X(CONDITION, "ConditionalCheckFailedException", 400)           \
     X(CANCELED, "TransactionCanceledException", 400)               \
     X(TOKEN_MISMATCH, "IdempotentParameterMismatchException", 400) \
+    X(EXPIRED_ITERATOR, "ExpiredIteratorException", 400)           \
+    X(TRIMMED, "TrimmedDataAccessException", 400)                  \
     X(THROTTLING, "ThrottlingException", 400)                      \
     X(NO_SPACE, "ItemCollectionSizeLimitExceededException", 400)   \
     X(DENIED, "AccessDeniedException", 400)                        \

@@ -1,10 +1,15 @@
 #include "server/api/dynamodb/operations/commit.h"
 
 #include "common/math/min_max.h"
+#include "server/api/dynamodb/streams/stream.h"
 
 #include <inttypes.h>
 
-enum { TOKEN_TTL_MS = 10 * 60 * 1000 };
+enum {
+    TOKEN_TTL_MS = 10 * 60 * 1000,
+    /* Of keys and values in a Txn with records. The rest is for its compares and counts. */
+    RECORDED_BYTES_MAX = KV_REQUEST_BYTES_MAX - 512 * 1024,
+};
 
 static bool is_maintained(struct kv_dynamo_order order)
 {
@@ -227,6 +232,12 @@ add_action(struct kv_dynamo_txn *txn, const struct kv_dynamo_action *action, boo
         kv_dynamo_txn_delete(txn, action->key);
     }
     add_entries(txn, action, until_ms);
+    kv_dynamo_txn_record(txn,
+                         action->use->table,
+                         &(struct kv_dynamo_change){.before = action->before,
+                                                    .after = action->after,
+                                                    .before_text = action->row.value,
+                                                    .after_text = text});
 }
 
 static void add_token(struct kv_dynamo_txn *txn, const struct kv_dynamo_write *write)
@@ -271,8 +282,31 @@ static void evaluate(const struct kv_dynamo_write *write, struct kv_dynamo_actio
     }
 }
 
+/* Adds an action, or ends a batch before it: records can triple a Txn. */
 static bool
-add_actions(struct kv_dynamo_txn *txn, const struct kv_dynamo_write *write, bool is_blind)
+add_if_fits(struct kv_dynamo_txn *txn, struct kv_dynamo_write *write, size_t i, bool is_blind)
+{
+    const struct kv_dynamo_action *action = &write->actions[i];
+    const struct kv_dynamo_txn txn_before = *txn;
+    const struct kv_dynamo_use use_before = *action->use;
+
+    add_action(txn, action, is_blind);
+    if (txn->bytes <= RECORDED_BYTES_MAX || txn->stream_key.size == 0 || i == 0) {
+        return true;
+    }
+    if (write->is_transaction) {
+        return kv_dynamo_refuse(&txn->task->work,
+                                "The transaction's items and their stream records exceed 15.5 MiB "
+                                "of JSON together: write fewer");
+    }
+    *txn = txn_before;
+    *action->use = use_before;
+    write->n_left = write->count - i;
+    write->count = i;
+    return false;
+}
+
+static bool add_actions(struct kv_dynamo_txn *txn, struct kv_dynamo_write *write, bool is_blind)
 {
     struct kv_dynamo_work *work = &write->task->work;
     bool has_failure = false;
@@ -287,8 +321,8 @@ add_actions(struct kv_dynamo_txn *txn, const struct kv_dynamo_write *write, bool
         if (bytes > KV_DYNAMO_TRANSACTION_BYTES_MAX) {
             kv_dynamo_refuse(work, "The items of TransactItems exceed 4 MB together: write fewer");
         }
-        if (!has_failure && !write->is_repetition) {
-            add_action(txn, action, is_blind);
+        if (!has_failure && !write->is_repetition && !add_if_fits(txn, write, i, is_blind)) {
+            break;
         }
         if (action->wants_collection) {
             action->collection_bytes =
@@ -350,7 +384,7 @@ static bool can_be_blind(const struct kv_dynamo_write *write)
         const struct kv_dynamo_action *action = &write->actions[i];
 
         is_blind = !action->condition && action->verb != KV_DYNAMO_UPDATE &&
-                   action->use->table->n_indexes == 0;
+                   action->use->table->n_indexes == 0 && !action->use->table->stream.is_open;
     }
     return is_blind;
 }

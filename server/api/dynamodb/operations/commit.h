@@ -34,6 +34,7 @@ struct kv_dynamo_write {
     bool wants_before;
     struct kv_slice token_key; /* empty: there is no token */
     uint8_t request_hash[8];
+    size_t n_left; /* result: the actions of a batch after `count`, whose records did not fit */
     bool is_repetition; /* result: the token was known */
 };
 
@@ -41,7 +42,8 @@ struct kv_dynamo_write {
 void kv_dynamo_check_item(struct kv_dynamo_work *work,
                           const struct kv_dynamo_action *action,
                           const struct kv_dynamo_value *item);
-/* Does all actions or none. False without an error: an action has a `failure`. */
+/* Does all actions or none, but may lower the count of a batch. False without an error: an action
+ * has a `failure`. */
 bool kv_dynamo_commit(struct kv_dynamo_write *write);
 
 #endif

@@ -1,6 +1,7 @@
 #include "server/api/dynamodb/operations/jobs.h"
 
 #include "common/math/min_max.h"
+#include "server/api/dynamodb/streams/stream.h"
 
 #include <string.h>
 
@@ -14,6 +15,8 @@ enum {
      * which the next step begins. */
     CURSOR_ID_AT = 8,
     CURSOR_KEY_AT = 16,
+    SPANS_MAX = 4,
+    FORMAT_2_MACHINE_VERSION = 12,
     RETRY_MS = 200,
     FAILURES_MAX = 50, /* in a row: longer than an election */
 };
@@ -41,10 +44,23 @@ void kv_dynamo_txn_define(struct kv_dynamo_txn *txn, const struct kv_dynamo_tabl
 {
     struct kv_json_writer writer = kv_dynamo_begin_text(txn->task);
 
+    if (kv_dynamo_table_format(table) > 1 &&
+        txn->task->call->context->machine_version < FORMAT_2_MACHINE_VERSION) {
+        kv_dynamo_refuse(&txn->task->work,
+                         "A StreamSpecification, or an index key of several attributes, needs "
+                         "machine version 12: finish the upgrade of the cluster (`kvctl status`)");
+    }
     if (kv_dynamo_ok(&txn->task->work)) {
         kv_dynamo_table_write(&writer, table);
         kv_dynamo_txn_put(txn, table->key, kv_dynamo_end_text(txn->task, &writer), 0);
     }
+}
+
+bool kv_dynamo_commit_definition(struct kv_dynamo_txn *txn)
+{
+    return kv_dynamo_txn_run(txn) ||
+           kv_dynamo_again(
+               txn->task, KV_DYNAMO_THROTTLING, "The table's stream keeps changing: try again");
 }
 
 /* ---------------------------------------------------------------- parts of a step */
@@ -90,20 +106,23 @@ static void add_end(struct kv_dynamo_txn *txn, const struct kv_dynamo_table *tab
 }
 
 /* Returns the number of spans that the job works on. */
-static size_t find_spans(struct kv_dynamo_work *work,
+static size_t find_spans(struct kv_dynamo_task *task,
                          const struct kv_dynamo_table *table,
-                         struct kv_dynamo_span ret_spans[3])
+                         struct kv_dynamo_span ret_spans[SPANS_MAX])
 {
+    struct kv_dynamo_work *work = &task->work;
     const struct kv_dynamo_index index = {.number = table->job_index};
 
     if (table->job == KV_DYNAMO_DROP_TABLE) {
         const struct kv_dynamo_span all = kv_dynamo_prefixed(work, kv_dynamo_table_prefix(table));
         const struct kv_slice cursor = kv_dynamo_cursor_key(work, table);
+        const struct kv_dynamo_span streams = kv_dynamo_streams_span(task, table->name);
 
         ret_spans[0] = (struct kv_dynamo_span){all.start, table->key};
         ret_spans[1] = (struct kv_dynamo_span){kv_dynamo_next_key(work, table->key), cursor};
-        ret_spans[2] = (struct kv_dynamo_span){kv_dynamo_next_key(work, cursor), all.end};
-        return 3;
+        ret_spans[2] = (struct kv_dynamo_span){kv_dynamo_next_key(work, cursor), streams.start};
+        ret_spans[3] = (struct kv_dynamo_span){streams.end, all.end};
+        return SPANS_MAX;
     }
     ret_spans[0] =
         kv_dynamo_span_of(work, (struct kv_dynamo_order){table, drops(table) ? &index : NULL});
@@ -115,8 +134,8 @@ static size_t find_spans(struct kv_dynamo_work *work,
 static void add_sweep(struct kv_dynamo_txn *txn, const struct kv_dynamo_table *table, bool is_first)
 {
     struct kv_dynamo_txn end = {.task = txn->task}, go_on = {.task = txn->task};
-    struct kv_dynamo_span spans[3];
-    const size_t n_spans = find_spans(&txn->task->work, table, spans);
+    struct kv_dynamo_span spans[SPANS_MAX];
+    const size_t n_spans = find_spans(txn->task, table, spans);
 
     for (size_t i = 0; i < n_spans; i++) {
         if (drops(table)) {
@@ -285,7 +304,7 @@ void kv_dynamo_run_job(struct kv_dynamo_task *task, struct kv_slice name, uint64
     }
 }
 
-bool kv_dynamo_begin_job(struct kv_dynamo_task *task,
+bool kv_dynamo_begin_job(struct kv_dynamo_txn *txn,
                          struct kv_dynamo_use *use,
                          const struct kv_dynamo_table *changed)
 {
@@ -294,20 +313,21 @@ bool kv_dynamo_begin_job(struct kv_dynamo_task *task,
     const bool cancels = table->job == KV_DYNAMO_FILL_INDEX &&
                          changed->job == KV_DYNAMO_DROP_INDEX &&
                          table->job_index == changed->job_index;
-    struct kv_dynamo_txn txn = {.task = task};
+    struct kv_dynamo_task *task = txn->task;
     bool has_ended;
 
     if (table->job != KV_DYNAMO_NO_JOB && changed->job != KV_DYNAMO_DROP_TABLE && !cancels) {
-        return kv_dynamo_again(
-            task,
-            KV_DYNAMO_IN_USE,
-            "An index or the TTL of the table is still changing: wait until that has ended");
+        return kv_dynamo_again(task,
+                               KV_DYNAMO_IN_USE,
+                               "An index, the stream or the TTL of the table is still changing: "
+                               "wait until that has ended");
     }
     if (!kv_dynamo_ok(&task->work)) {
         return false;
     }
-    add_sweep(&txn, changed, true);
-    has_ended = kv_dynamo_txn_run(&txn) && txn.results[txn.n_operations - 1].has_succeeded;
+    add_sweep(txn, changed, true);
+    has_ended =
+        kv_dynamo_commit_definition(txn) && txn->results[txn->n_operations - 1].has_succeeded;
     use->has_new_job = !has_ended;
     return has_ended;
 }

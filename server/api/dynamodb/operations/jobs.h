@@ -9,9 +9,11 @@
 struct kv_dynamo_table *kv_dynamo_table_copy(struct kv_dynamo_task *task,
                                              const struct kv_dynamo_table *table);
 void kv_dynamo_txn_define(struct kv_dynamo_txn *txn, const struct kv_dynamo_table *table);
-/* Commits a definition with a new job, which the task runs after its response. Waits for another
- * job. Returns whether the job has ended at once. */
-bool kv_dynamo_begin_job(struct kv_dynamo_task *task,
+/* Runs a Txn that changes a definition. If a compare fails, the operation runs again. */
+bool kv_dynamo_commit_definition(struct kv_dynamo_txn *txn);
+/* Commits the Txn and a definition with a new job, which the task runs after its response. Waits
+ * for another job. Returns whether the job has ended at once. */
+bool kv_dynamo_begin_job(struct kv_dynamo_txn *txn,
                          struct kv_dynamo_use *use,
                          const struct kv_dynamo_table *changed);
 /* Runs the job of a table until its end or that time, unless another task does. Gives up after many

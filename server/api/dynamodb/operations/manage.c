@@ -1,5 +1,6 @@
 /* The operations on one table as a whole. */
 #include "server/api/dynamodb/operations/jobs.h"
+#include "server/api/dynamodb/streams/stream.h"
 
 #include <inttypes.h>
 
@@ -123,24 +124,38 @@ void kv_dynamo_create_table(struct kv_dynamo_task *task)
 {
     struct kv_dynamo_work *work = &task->work;
     struct kv_dynamo_table *table = kv_dynamo_table_new(work, task->request);
-    struct kv_dynamo_txn txn = {.task = task}, create = {.task = task};
+    struct kv_dynamo_txn txn = {.task = task}, if_free = {.task = task}, create = {.task = task};
+    struct kv_dynamo_span all, streams;
 
     if (!table || (table->key = kv_dynamo_definition_key(task, table->name)).size == 0) {
         return;
     }
     table->id = new_uuid(task);
     table->created_ms = (int64_t)kv_dynamo_unix_ms(task);
-    kv_dynamo_txn_if_empty(&create, kv_dynamo_prefixed(work, kv_dynamo_table_prefix(table)));
+    if (table->stream.is_open) {
+        kv_dynamo_txn_open_stream(&create, table);
+    }
     kv_dynamo_txn_define(&create, table);
+    /* Streams of an earlier table may still be there. */
+    all = kv_dynamo_prefixed(work, kv_dynamo_table_prefix(table));
+    streams = kv_dynamo_streams_span(task, table->name);
+    kv_dynamo_txn_if_empty(&if_free, (struct kv_dynamo_span){all.start, streams.start});
+    kv_dynamo_txn_if_empty(&if_free, (struct kv_dynamo_span){streams.end, all.end});
+    kv_dynamo_txn_nest(&if_free, &create, NULL);
     kv_dynamo_txn_if_unchanged(&txn, table->key, 0);
-    kv_dynamo_txn_nest(&txn, &create, NULL);
+    kv_dynamo_txn_nest(&txn, &if_free, NULL);
+    kv_dynamo_txn_count(&txn, (struct kv_dynamo_span){.start = table->key});
     if (!kv_dynamo_txn_run(&txn)) {
         refuse_taken_name(task, table);
-    } else if (txn.results->has_succeeded) {
+    } else if (txn.results[1].count > 0) {
         kv_dynamo_table_describe(&task->out,
                                  "TableDescription",
                                  table,
                                  &(struct kv_dynamo_facts){.region = task->region});
+    } else if (txn.results[0].has_succeeded) {
+        task->has_written = false;
+        kv_dynamo_again(
+            task, KV_DYNAMO_THROTTLING, "An earlier stream has the same label: try again");
     } else {
         task->has_written = false;
         kv_dynamo_fail(
@@ -167,14 +182,23 @@ void kv_dynamo_update_table(struct kv_dynamo_task *task)
     struct kv_dynamo_use *use = open_table(task, "TableName");
     struct kv_dynamo_table *table = begin_change(task, use);
     struct kv_dynamo_facts facts;
+    struct kv_dynamo_txn txn = {.task = task};
+    bool has_job;
 
     if (!table) {
         return;
     }
     facts = gather_facts(task, table);
-    if (!kv_dynamo_table_update(&task->work, table, task->request)) {
-        commit(task, table);
-    } else if (kv_dynamo_begin_job(task, use, table)) {
+    has_job = kv_dynamo_table_update(&task->work, table, task->request);
+    if (table->stream.is_open && !use->table->stream.is_open) {
+        kv_dynamo_txn_open_stream(&txn, table);
+    } else if (!table->stream.is_open && use->table->stream.is_open) {
+        kv_dynamo_txn_close_stream(&txn, table);
+    }
+    if (!has_job) {
+        kv_dynamo_txn_define(&txn, table);
+        kv_dynamo_commit_definition(&txn);
+    } else if (kv_dynamo_begin_job(&txn, use, table)) {
         kv_dynamo_end_job(table);
     }
     kv_dynamo_table_describe(&task->out, "TableDescription", table, &facts);
@@ -185,6 +209,7 @@ void kv_dynamo_delete_table(struct kv_dynamo_task *task)
     struct kv_dynamo_use *use = open_table(task, "TableName");
     struct kv_dynamo_table *table = use ? kv_dynamo_table_copy(task, use->table) : NULL;
     struct kv_dynamo_facts facts;
+    struct kv_dynamo_txn txn = {.task = task};
 
     if (!table) {
         return;
@@ -197,7 +222,11 @@ void kv_dynamo_delete_table(struct kv_dynamo_task *task)
     }
     facts = gather_facts(task, table);
     table->job = KV_DYNAMO_DROP_TABLE;
-    kv_dynamo_begin_job(task, use, table);
+    if (table->stream.is_open) {
+        table->stream.is_open = false;
+        kv_dynamo_txn_close_stream(&txn, table);
+    }
+    kv_dynamo_begin_job(&txn, use, table);
     kv_dynamo_table_describe(&task->out, "TableDescription", table, &facts);
 }
 
@@ -274,7 +303,7 @@ void kv_dynamo_update_ttl(struct kv_dynamo_task *task)
     }
     table->ttl_attribute = name;
     table->job = enables ? KV_DYNAMO_START_TTL : KV_DYNAMO_STOP_TTL;
-    kv_dynamo_begin_job(task, use, table);
+    kv_dynamo_begin_job(&(struct kv_dynamo_txn){.task = task}, use, table);
     kv_json_begin_object(&task->out, "TimeToLiveSpecification");
     kv_json_put_bool(&task->out, "Enabled", enables);
     kv_json_put_text(&task->out, "AttributeName", name);

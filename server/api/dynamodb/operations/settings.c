@@ -120,13 +120,7 @@ static void refuse_missing_features(struct kv_dynamo_work *work, struct kv_dynam
         {"VectorIndexUpdates", "vector indexes"},
         {"ResourcePolicy", "resource policies; grant rights to its users"},
     };
-    const struct kv_dynamo_list stream =
-        kv_dynamo_object(work, kv_dynamo_find(request, "StreamSpecification"));
 
-    if (kv_dynamo_flag(work, kv_dynamo_find(stream, "StreamEnabled"))) {
-        kv_dynamo_refuse(
-            work, "StreamSpecification: kvd does not support Streams; watch the table's prefix");
-    }
     for (size_t i = 0; i < sizeof missing / sizeof missing[0]; i++) {
         if (kv_dynamo_find(request, missing[i][0])) {
             kv_dynamo_refuse(work, "%s: kvd does not support %s", missing[i][0], missing[i][1]);

@@ -369,6 +369,7 @@ read_table(struct kv_dynamo_work *work, struct kv_dynamo_list request, bool is_s
         add_attributes(work, table, kv_dynamo_need(work, request, "AttributeDefinitions"));
         table->schema = read_schema(work, table, request, 1);
         add_indexes(work, table, request, is_stored);
+        table->stream = kv_dynamo_specification_read(work, request, is_stored);
         kv_dynamo_add_tags(work, table, kv_dynamo_find(request, "Tags"));
     }
     return table;
@@ -440,6 +441,15 @@ bool kv_dynamo_table_update(struct kv_dynamo_work *work,
     add_attributes(work, table, kv_dynamo_find(request, "AttributeDefinitions"));
     for (size_t i = 0; i < actions.count; i++) {
         n_jobs += update_index(work, table, kv_dynamo_object(work, &actions.at[i]));
+    }
+    if (kv_dynamo_specification_update(work, &table->stream, table->name, request) &&
+        table->ttl_attribute.size > 0) {
+        if (n_jobs++ > 0) {
+            kv_dynamo_refuse(work,
+                             "A table with TimeToLive cannot change its StreamSpecification and "
+                             "create or delete an index at once");
+        }
+        table->job = KV_DYNAMO_SWITCH_STREAM;
     }
     for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
         n_changes += kv_dynamo_find(request, settings[i]) != NULL;

@@ -4,9 +4,10 @@
 #define KV_DYNAMO_TABLE_H
 
 #include "server/api/dynamodb/documents/item.h"
+#include "server/api/dynamodb/streams/specification.h"
 
 enum {
-    KV_DYNAMO_FORMAT = 1, /* of the definition, and of all keys of its table */
+    KV_DYNAMO_FORMAT = 2, /* the newest of the definition, and of all keys of its table */
     KV_DYNAMO_INDEXES_MAX = KV_DYNAMO_GLOBAL_INDEXES_MAX + KV_DYNAMO_LOCAL_INDEXES_MAX,
     KV_DYNAMO_ATTRIBUTES_MAX = 2 + KV_DYNAMO_LOCAL_INDEXES_MAX +
                                KV_DYNAMO_GLOBAL_INDEXES_MAX * KV_DYNAMO_KEY_ATTRIBUTES_MAX,
@@ -61,7 +62,8 @@ enum kv_dynamo_job {
     KV_DYNAMO_DROP_INDEX,
     KV_DYNAMO_START_TTL,
     KV_DYNAMO_STOP_TTL,
-    KV_DYNAMO_DROP_TABLE
+    KV_DYNAMO_DROP_TABLE,
+    KV_DYNAMO_SWITCH_STREAM /* a stream has opened or closed, so items expire in the other way */
 };
 
 struct kv_dynamo_tag {
@@ -75,6 +77,7 @@ struct kv_dynamo_table {
     int64_t created_ms;
     struct kv_dynamo_schema schema;
     struct kv_slice ttl_attribute; /* empty: none */
+    struct kv_dynamo_specification stream;
     enum kv_dynamo_job job;
     uint8_t job_index; /* a number */
     bool is_protected, is_on_demand, is_infrequent;
@@ -155,6 +158,8 @@ struct kv_dynamo_facts {
     struct kv_dynamo_size table, indexes[KV_DYNAMO_INDEXES_MAX]; /* by number */
 };
 
+/* Returns the oldest format that can hold the table. */
+int kv_dynamo_table_format(const struct kv_dynamo_table *table);
 void kv_dynamo_table_write(struct kv_json_writer *out, const struct kv_dynamo_table *table);
 void kv_dynamo_table_describe(struct kv_json_writer *out,
                               const char *name,

@@ -7,8 +7,14 @@ enum { ARN_BYTES = 1024 };
 
 const char *const kv_dynamo_roles[] = {"HASH", "RANGE", NULL};
 const char *const kv_dynamo_projections[] = {"ALL", "KEYS_ONLY", "INCLUDE", NULL};
-const char *const kv_dynamo_jobs[] = {
-    "NONE", "FILL_INDEX", "DROP_INDEX", "START_TTL", "STOP_TTL", "DROP_TABLE", NULL};
+const char *const kv_dynamo_jobs[] = {"NONE",
+                                      "FILL_INDEX",
+                                      "DROP_INDEX",
+                                      "START_TTL",
+                                      "STOP_TTL",
+                                      "DROP_TABLE",
+                                      "SWITCH_STREAM",
+                                      NULL};
 const char *const kv_dynamo_billing_modes[] = {"PROVISIONED", "PAY_PER_REQUEST", NULL};
 const char *const kv_dynamo_classes[] = {"STANDARD", "STANDARD_INFREQUENT_ACCESS", NULL};
 const char *const kv_dynamo_index_lists[] = {
@@ -141,6 +147,7 @@ static void write_common(struct kv_json_writer *out,
     write_schema(out, &table->schema);
     write_throughput(out, &table->throughput, facts);
     kv_json_put_bool(out, "DeletionProtectionEnabled", table->is_protected);
+    kv_dynamo_specification_write(out, &table->stream, table->name, facts ? facts->region : NULL);
     for (size_t is_local = 0; is_local < 2; is_local++) {
         size_t n = 0;
 
@@ -218,10 +225,20 @@ void kv_dynamo_recovery_describe(struct kv_json_writer *out, const struct kv_dyn
     kv_json_end_object(out);
 }
 
+int kv_dynamo_table_format(const struct kv_dynamo_table *table)
+{
+    bool is_newer = table->stream.label.size > 0;
+
+    for (size_t i = 0; i < table->n_indexes; i++) {
+        is_newer = is_newer || kv_dynamo_is_composite(&table->indexes[i].schema);
+    }
+    return is_newer ? 2 : 1;
+}
+
 void kv_dynamo_table_write(struct kv_json_writer *out, const struct kv_dynamo_table *table)
 {
     kv_json_begin_object(out, NULL);
-    kv_json_put_int(out, "Format", KV_DYNAMO_FORMAT);
+    kv_json_put_int(out, "Format", kv_dynamo_table_format(table));
     write_common(out, table, NULL);
     kv_json_put_int(out, "CreatedMs", table->created_ms);
     kv_json_put_string(out, "BillingMode", kv_dynamo_billing_modes[table->is_on_demand]);
@@ -238,6 +255,14 @@ void kv_dynamo_table_write(struct kv_json_writer *out, const struct kv_dynamo_ta
     kv_json_end_object(out);
 }
 
+static const char *status_of(const struct kv_dynamo_table *table)
+{
+    if (table->job == KV_DYNAMO_DROP_TABLE) {
+        return "DELETING";
+    }
+    return table->job == KV_DYNAMO_SWITCH_STREAM ? "UPDATING" : "ACTIVE";
+}
+
 void kv_dynamo_table_describe(struct kv_json_writer *out,
                               const char *name,
                               const struct kv_dynamo_table *table,
@@ -247,8 +272,7 @@ void kv_dynamo_table_describe(struct kv_json_writer *out,
     write_common(out, table, facts);
     write_facts(out, table, NULL, facts);
     describe_encryption(out, table);
-    kv_json_put_string(
-        out, "TableStatus", table->job == KV_DYNAMO_DROP_TABLE ? "DELETING" : "ACTIVE");
+    kv_json_put_string(out, "TableStatus", status_of(table));
     kv_json_put_format(out,
                        "CreationDateTime",
                        "%" PRId64 ".%03d",

@@ -13,6 +13,9 @@ struct operation {
         Kv__Put put;
         Kv__Delete delete_;
         Kv__Txn txn;
+        Kv__StreamAdd append;
+        Kv__StreamRange entries;
+        Kv__StreamTrim trim;
     };
     Kv__KeyRange keys, *keys_list;
 };
@@ -183,6 +186,7 @@ void kv_dynamo_txn_delete_some(struct kv_dynamo_txn *txn,
         one->delete_.n_ranges = span.end.size > 0;
         one->delete_.limit = limit;
         one->delete_.return_previous = txn->wants_previous;
+        txn->bytes += span.start.size + span.end.size;
         txn->writes = true;
     }
 }
@@ -190,6 +194,92 @@ void kv_dynamo_txn_delete_some(struct kv_dynamo_txn *txn,
 void kv_dynamo_txn_delete(struct kv_dynamo_txn *txn, struct kv_slice key)
 {
     kv_dynamo_txn_delete_some(txn, (struct kv_dynamo_span){.start = key}, 0);
+}
+
+void kv_dynamo_txn_append(struct kv_dynamo_txn *txn,
+                          struct kv_slice key,
+                          struct kv_slice name,
+                          struct kv_slice value)
+{
+    ProtobufCBinaryData *pair = kv_dynamo_alloc(&txn->task->work, 2, sizeof *pair);
+    struct operation *one = add(txn, KV__REQUEST__COMMAND_STREAM_ADD, (struct kv_dynamo_span){0});
+
+    if (pair && one) {
+        pair[0] = kv_proto_of_slice(name);
+        pair[1] = kv_proto_of_slice(value);
+        one->append = (Kv__StreamAdd)KV__STREAM_ADD__INIT;
+        one->append.key = kv_proto_of_slice(key);
+        one->append.pairs = pair;
+        one->append.n_pairs = 2;
+        txn->bytes += key.size + name.size + value.size;
+        txn->writes = true;
+        txn->stream_key = key;
+    }
+}
+
+static Kv__StreamId *new_id(struct kv_dynamo_txn *txn, struct kv_dynamo_id id)
+{
+    Kv__StreamId *message = kv_dynamo_alloc(&txn->task->work, 1, sizeof *message);
+
+    if (message) {
+        kv__stream_id__init(message);
+        message->ms = id.ms;
+        message->sequence = id.sequence;
+    }
+    return message;
+}
+
+static Kv__StreamRange *add_entries(struct kv_dynamo_txn *txn, struct kv_slice key, uint64_t limit)
+{
+    struct operation *one = add(txn, KV__REQUEST__COMMAND_STREAM_RANGE, (struct kv_dynamo_span){0});
+
+    if (!one) {
+        return NULL;
+    }
+    one->entries = (Kv__StreamRange)KV__STREAM_RANGE__INIT;
+    one->entries.key = kv_proto_of_slice(key);
+    one->entries.limit = limit;
+    return &one->entries;
+}
+
+void kv_dynamo_txn_entries(struct kv_dynamo_txn *txn,
+                           struct kv_slice key,
+                           struct kv_dynamo_id min,
+                           uint64_t limit)
+{
+    Kv__StreamRange *range = add_entries(txn, key, limit);
+
+    if (range) {
+        range->min = new_id(txn, min);
+    }
+}
+
+void kv_dynamo_txn_last_entry(struct kv_dynamo_txn *txn,
+                              struct kv_slice key,
+                              struct kv_dynamo_id max)
+{
+    Kv__StreamRange *range = add_entries(txn, key, 1);
+
+    if (range) {
+        range->max = new_id(txn, max);
+        range->descending = true;
+    }
+}
+
+void kv_dynamo_txn_trim(struct kv_dynamo_txn *txn, struct kv_slice key, struct kv_dynamo_id last)
+{
+    Kv__StreamRetention *keep = kv_dynamo_alloc(&txn->task->work, 1, sizeof *keep);
+    struct operation *one = add(txn, KV__REQUEST__COMMAND_STREAM_TRIM, (struct kv_dynamo_span){0});
+
+    if (keep && one) {
+        kv__stream_retention__init(keep);
+        keep->keep_case = KV__STREAM_RETENTION__KEEP_MIN_ID;
+        keep->min_id = new_id(txn, kv_dynamo_next_id(last));
+        one->trim = (Kv__StreamTrim)KV__STREAM_TRIM__INIT;
+        one->trim.key = kv_proto_of_slice(key);
+        one->trim.trim = keep;
+        txn->writes = true;
+    }
 }
 
 static Kv__Txn message_of(const struct kv_dynamo_txn *txn)
@@ -214,6 +304,7 @@ void kv_dynamo_txn_nest(struct kv_dynamo_txn *txn,
         one->txn.otherwise = otherwise ? otherwise->operations : NULL;
         one->txn.n_otherwise = otherwise ? otherwise->n_operations : 0;
         txn->bytes += inner->bytes;
+        txn->stream_key = inner->stream_key.size > 0 ? inner->stream_key : txn->stream_key;
         txn->writes = txn->writes || inner->writes || (otherwise && otherwise->writes);
     }
 }
@@ -253,6 +344,25 @@ copy_values(struct kv_dynamo_work *work, const Kv__Reply *reply, struct kv_dynam
     result->count = many->n_values;
 }
 
+static void copy_entries(struct kv_dynamo_work *work,
+                         const Kv__StreamEntries *found,
+                         struct kv_dynamo_result *result)
+{
+    struct kv_dynamo_row *rows = kv_dynamo_alloc(work, found->n_entries, sizeof *rows);
+    struct kv_dynamo_id *ids = kv_dynamo_alloc(work, found->n_entries, sizeof *ids);
+
+    for (size_t i = 0; rows && ids && i < found->n_entries; i++) {
+        const Kv__StreamEntry *entry = found->entries[i];
+
+        rows[i] = (struct kv_dynamo_row){
+            .key = kv_dynamo_copy(work, kv_slice_of_proto(entry->pairs[0])),
+            .value = kv_dynamo_copy(work, kv_slice_of_proto(entry->pairs[1]))};
+        ids[i] = (struct kv_dynamo_id){entry->id->ms, entry->id->sequence};
+    }
+    *result = (struct kv_dynamo_result){
+        .rows = rows, .ids = ids, .count = found->n_entries, .has_more = found->more};
+}
+
 static struct kv_dynamo_result result_of(struct kv_dynamo_work *work, const Kv__Reply *reply)
 {
     static const struct kv_dynamo_row absent;
@@ -268,6 +378,9 @@ static struct kv_dynamo_result result_of(struct kv_dynamo_work *work, const Kv__
         copy_rows(work, reply->delete_->previous, reply->delete_->n_previous, &result);
     } else if (reply->result_case == KV__REPLY__RESULT_GET_MANY) {
         copy_values(work, reply, &result);
+    } else if (reply->result_case == KV__REPLY__RESULT_STREAM_RANGE &&
+               reply->stream_range->n_entries > 0) {
+        copy_entries(work, reply->stream_range, &result);
     } else if (reply->result_case == KV__REPLY__RESULT_COUNT) {
         result.count = reply->count->count;
     } else if (reply->result_case == KV__REPLY__RESULT_TXN) {
@@ -326,6 +439,21 @@ static void take_error(struct kv_dynamo_txn *txn, const Kv__Reply *reply)
         kv_dynamo_again(txn->task,
                         KV_DYNAMO_THROTTLING,
                         "The page's revision was compacted: try again, or raise history-bytes");
+    } else if (txn->stream_key.size > 0 && error_of(reply->code) == KV_DYNAMO_NO_SPACE) {
+        kv_dynamo_fail(&txn->task->work,
+                       KV_DYNAMO_NO_SPACE,
+                       "%s. The records of the stream %.*s take room, too: a shorter "
+                       "dynamodb-stream-retention frees it",
+                       without_positions(reply->message),
+                       KV_DYNAMO_SHOW(txn->stream_key));
+    } else if (txn->stream_key.size > 0 &&
+               (reply->code == KV__CODE__TOO_LARGE || reply->code == KV__CODE__WRONG_TYPE)) {
+        kv_dynamo_fail(
+            &txn->task->work,
+            error_of(reply->code),
+            "%s. The write includes a record with the item's images, for the stream %.*s",
+            without_positions(reply->message),
+            KV_DYNAMO_SHOW(txn->stream_key));
     } else {
         kv_dynamo_fail(
             &txn->task->work, error_of(reply->code), "%s", without_positions(reply->message));

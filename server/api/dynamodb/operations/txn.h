@@ -17,6 +17,27 @@ struct kv_dynamo_span {
     struct kv_slice start, end;
 };
 
+static inline bool kv_dynamo_is_empty(struct kv_dynamo_span span)
+{
+    return kv_slice_compare(span.start, span.end) >= 0;
+}
+
+/* The id of an entry of a stream key. */
+struct kv_dynamo_id {
+    uint64_t ms, sequence;
+};
+#define KV_DYNAMO_ID_MAX ((struct kv_dynamo_id){UINT64_MAX, UINT64_MAX})
+
+static inline bool kv_dynamo_is_before(struct kv_dynamo_id a, struct kv_dynamo_id b)
+{
+    return a.ms != b.ms ? a.ms < b.ms : a.sequence < b.sequence;
+}
+
+static inline struct kv_dynamo_id kv_dynamo_next_id(struct kv_dynamo_id id)
+{
+    return (struct kv_dynamo_id){id.ms + (id.sequence == UINT64_MAX), id.sequence + 1};
+}
+
 struct kv_dynamo_row {
     struct kv_slice key, value;
     int64_t revision; /* of its last change; 0: it is absent */
@@ -26,6 +47,7 @@ struct kv_dynamo_row {
 struct kv_dynamo_result {
     const struct kv_dynamo_row *rows; /* without any, rows[0] is an absent one */
     uint64_t count;                   /* of the rows, or of a Count */
+    const struct kv_dynamo_id *ids;   /* of the rows, if they are entries of a stream key */
     bool has_more;
     struct kv_slice cursor; /* with has_more: the last key that the range has passed */
     bool has_succeeded;     /* a nested Txn */
@@ -43,6 +65,7 @@ struct kv_dynamo_txn {
     size_t n_compares, n_operations;
     size_t bytes; /* of keys and values to write */
     bool writes;
+    struct kv_slice stream_key; /* of the last append, for error messages */
 
     /* After the run. */
     const struct kv_dynamo_result *results; /* one for each operation */
@@ -73,6 +96,22 @@ void kv_dynamo_txn_delete(struct kv_dynamo_txn *txn, struct kv_slice key);
 void kv_dynamo_txn_delete_some(struct kv_dynamo_txn *txn,
                                struct kv_dynamo_span span,
                                uint64_t limit);
+/* Adds an entry with one field to a stream key. */
+void kv_dynamo_txn_append(struct kv_dynamo_txn *txn,
+                          struct kv_slice key,
+                          struct kv_slice name,
+                          struct kv_slice value);
+/* Read entries of a stream key: from an id on, or the last one up to an id. A row has the name and
+ * the value of the entry's first field. */
+void kv_dynamo_txn_entries(struct kv_dynamo_txn *txn,
+                           struct kv_slice key,
+                           struct kv_dynamo_id min,
+                           uint64_t limit);
+void kv_dynamo_txn_last_entry(struct kv_dynamo_txn *txn,
+                              struct kv_slice key,
+                              struct kv_dynamo_id max);
+/* Deletes the entries up to this id, which is included. */
+void kv_dynamo_txn_trim(struct kv_dynamo_txn *txn, struct kv_slice key, struct kv_dynamo_id last);
 /* Runs `inner` if its compares hold at that point; if not, `otherwise`, which may be NULL. */
 void kv_dynamo_txn_nest(struct kv_dynamo_txn *txn,
                         const struct kv_dynamo_txn *inner,
