@@ -1,62 +1,66 @@
 /* GetItem, BatchGetItem and TransactGetItems. Each reads its items in one linearizable Txn. */
 #include "common/budget.h"
 #include "common/math/min_max.h"
-#include "server/api/dynamodb/documents/expression.h"
-#include "server/api/dynamodb/operations/keys.h"
+#include "server/api/dynamodb/operations/items.h"
 
-enum { EVENTUAL = 1, CONSISTENT = 2, TRANSACTIONAL = 4 }; /* halves of a capacity unit */
+enum kv_dynamo_weight kv_dynamo_read_weight(struct kv_dynamo_work *work,
+                                            struct kv_dynamo_list object)
+{
+    return kv_dynamo_flag(work, kv_dynamo_find(object, "ConsistentRead")) ? KV_DYNAMO_CONSISTENT
+                                                                          : KV_DYNAMO_EVENTUAL;
+}
 
-struct get {
-    struct kv_dynamo_use *use;
-    const struct kv_dynamo_program *projection;
-    unsigned weight;
-    struct kv_slice key;
-    const struct kv_dynamo_json *key_json;
-    const struct kv_dynamo_json *member; /* of RequestItems */
-};
-
-static struct get read_options(struct kv_dynamo_work *work, struct kv_dynamo_list object)
+static struct kv_dynamo_get read_options(struct kv_dynamo_work *work, struct kv_dynamo_list object)
 {
     struct kv_dynamo_expressions expressions = {0};
 
     kv_dynamo_compile(work, object, KV_DYNAMO_TAKES_PROJECTION, &expressions);
-    return (struct get){.projection = expressions.projection,
-                        .weight = kv_dynamo_flag(work, kv_dynamo_find(object, "ConsistentRead"))
-                                      ? CONSISTENT
-                                      : EVENTUAL};
+    return (struct kv_dynamo_get){.projection = expressions.projection,
+                                  .weight = kv_dynamo_read_weight(work, object)};
 }
 
-/* Sets the key of gets[i]. */
-static void
-read_key(struct kv_dynamo_work *work, struct get *gets, size_t i, const struct kv_dynamo_json *key)
+void kv_dynamo_set_key(struct kv_dynamo_work *work,
+                       struct kv_dynamo_get *gets,
+                       size_t i,
+                       const struct kv_dynamo_value *attributes)
 {
-    if (!gets[i].use || !key) {
-        return;
-    }
-    gets[i].key_json = key;
     gets[i].key = kv_dynamo_exact_key(
-        work, (struct kv_dynamo_order){.table = gets[i].use->table}, kv_dynamo_item(work, key));
+        work, (struct kv_dynamo_order){.table = gets[i].use->table}, attributes);
     for (size_t j = 0; j < i; j++) {
         if (kv_slice_equal(gets[j].key, gets[i].key)) {
             kv_dynamo_refuse(
                 work,
-                "Provided list of item keys contains duplicates: one item has the Key %.*s",
-                KV_DYNAMO_SHOW(key->text));
+                "Provided list of item keys contains duplicates: one item is read again by %.*s",
+                KV_DYNAMO_SHOW(gets[i].key_json->text));
         }
     }
 }
 
-static void
-read_get(struct kv_dynamo_task *task, struct get *gets, size_t i, struct kv_dynamo_list object)
+static void read_key(struct kv_dynamo_work *work,
+                     struct kv_dynamo_get *gets,
+                     size_t i,
+                     const struct kv_dynamo_json *key)
+{
+    if (gets[i].use && key) {
+        gets[i].key_json = key;
+        kv_dynamo_set_key(work, gets, i, kv_dynamo_item(work, key));
+    }
+}
+
+static void read_get(struct kv_dynamo_task *task,
+                     struct kv_dynamo_get *gets,
+                     size_t i,
+                     struct kv_dynamo_list object)
 {
     gets[i] = read_options(&task->work, object);
     gets[i].use = kv_dynamo_use_table(task, object);
     read_key(&task->work, gets, i, kv_dynamo_need(&task->work, object, "Key"));
 }
 
-/* NULL without an error: the items exceed reply_limit. */
-static const struct kv_dynamo_result *
-fetch(struct kv_dynamo_task *task, const struct get *gets, size_t count, uint64_t reply_limit)
+const struct kv_dynamo_result *kv_dynamo_fetch(struct kv_dynamo_task *task,
+                                               const struct kv_dynamo_get *gets,
+                                               size_t count,
+                                               uint64_t reply_limit)
 {
     struct kv_dynamo_txn txn = {.task = task, .reply_limit = reply_limit};
 
@@ -66,11 +70,10 @@ fetch(struct kv_dynamo_task *task, const struct get *gets, size_t count, uint64_
     return kv_dynamo_txn_run(&txn) ? txn.results : NULL;
 }
 
-/* Writes the item, if it is present, and returns its size. */
-static uint64_t write_item(struct kv_dynamo_task *task,
-                           const char *name,
-                           const struct get *get,
-                           const struct kv_dynamo_row *row)
+uint64_t kv_dynamo_put_fetched(struct kv_dynamo_task *task,
+                               const char *name,
+                               const struct kv_dynamo_get *get,
+                               const struct kv_dynamo_row *row)
 {
     struct kv_dynamo_work *work = &task->work;
     const struct kv_arena mark = work->arena;
@@ -78,10 +81,13 @@ static uint64_t write_item(struct kv_dynamo_task *task,
     const uint64_t bytes = kv_dynamo_item_bytes(item);
 
     get->use->halves += get->weight * kv_dynamo_units(bytes, KV_DYNAMO_READ_UNIT_BYTES);
+    work->looked_bytes = 0;
+    if (item && !kv_dynamo_holds(work, get->filter, item)) {
+        item = NULL;
+    }
     if (item && !get->projection) {
         kv_dynamo_put_stored(task, name, row->value);
     } else if (item) {
-        work->looked_bytes = 0;
         kv_dynamo_put_item(task, name, kv_dynamo_project(work, get->projection, item));
     }
     kv_arena_rewind(&work->arena, &mark);
@@ -91,15 +97,36 @@ static uint64_t write_item(struct kv_dynamo_task *task,
 void kv_dynamo_get_item(struct kv_dynamo_task *task)
 {
     const struct kv_dynamo_result *result;
-    struct get get;
+    struct kv_dynamo_get get;
 
     kv_dynamo_capacity_begin(task);
     read_get(task, &get, 0, task->request);
-    result = get.use ? fetch(task, &get, 1, 0) : NULL;
+    result = get.use ? kv_dynamo_fetch(task, &get, 1, 0) : NULL;
     if (result) {
-        write_item(task, "Item", &get, result->rows);
+        kv_dynamo_put_fetched(task, "Item", &get, result->rows);
         kv_dynamo_capacity_write(task);
     }
+}
+
+void kv_dynamo_answer_gets(struct kv_dynamo_task *task,
+                           const struct kv_dynamo_get *gets,
+                           size_t count)
+{
+    const struct kv_dynamo_result *results = kv_dynamo_fetch(task, gets, count, 0);
+    uint64_t bytes = 0;
+
+    kv_json_begin_array(&task->out, "Responses");
+    for (size_t i = 0; results && i < count; i++) {
+        kv_json_begin_object(&task->out, NULL);
+        bytes += kv_dynamo_put_fetched(task, "Item", &gets[i], results[i].rows);
+        kv_json_end_object(&task->out);
+        if (bytes > KV_DYNAMO_TRANSACTION_BYTES_MAX) {
+            kv_dynamo_refuse(&task->work,
+                             "The items of TransactItems exceed 4 MB together: read fewer");
+        }
+    }
+    kv_json_end_array(&task->out);
+    kv_dynamo_capacities_write(task, "ReadCapacityUnits");
 }
 
 void kv_dynamo_get_transaction(struct kv_dynamo_task *task)
@@ -109,9 +136,7 @@ void kv_dynamo_get_transaction(struct kv_dynamo_task *task)
         kv_dynamo_array(work,
                         kv_dynamo_need(work, task->request, "TransactItems"),
                         KV_DYNAMO_FROM_TO(1, KV_DYNAMO_ITEMS_MAX));
-    struct get *gets = kv_dynamo_alloc(work, list.count, sizeof *gets);
-    const struct kv_dynamo_result *results;
-    uint64_t bytes = 0;
+    struct kv_dynamo_get *gets = kv_dynamo_alloc(work, list.count, sizeof *gets);
 
     if (!gets) {
         return;
@@ -123,27 +148,16 @@ void kv_dynamo_get_transaction(struct kv_dynamo_task *task)
                  i,
                  kv_dynamo_object(
                      work, kv_dynamo_need(work, kv_dynamo_object(work, &list.at[i]), "Get")));
-        gets[i].weight = TRANSACTIONAL;
+        gets[i].weight = KV_DYNAMO_TRANSACTIONAL;
     }
-    results = fetch(task, gets, list.count, 0);
-    kv_json_begin_array(&task->out, "Responses");
-    for (size_t i = 0; results && i < list.count; i++) {
-        kv_json_begin_object(&task->out, NULL);
-        bytes += write_item(task, "Item", &gets[i], results[i].rows);
-        kv_json_end_object(&task->out);
-        if (bytes > KV_DYNAMO_TRANSACTION_BYTES_MAX) {
-            kv_dynamo_refuse(work, "The items of TransactItems exceed 4 MB together: read fewer");
-        }
-    }
-    kv_json_end_array(&task->out);
-    kv_dynamo_capacities_write(task, "ReadCapacityUnits");
+    kv_dynamo_answer_gets(task, gets, list.count);
 }
 
 /* ---------------------------------------------------------------- batches */
 
 /* Returns the number of keys. */
 static size_t
-read_batch(struct kv_dynamo_task *task, struct kv_dynamo_list tables, struct get *gets)
+read_batch(struct kv_dynamo_task *task, struct kv_dynamo_list tables, struct kv_dynamo_get *gets)
 {
     struct kv_dynamo_work *work = &task->work;
     size_t count = 0;
@@ -152,7 +166,7 @@ read_batch(struct kv_dynamo_task *task, struct kv_dynamo_list tables, struct get
         const struct kv_dynamo_list object = kv_dynamo_object(work, &tables.at[i]);
         const struct kv_dynamo_list keys = kv_dynamo_array(
             work, kv_dynamo_need(work, object, "Keys"), KV_DYNAMO_FROM_TO(1, KV_DYNAMO_ITEMS_MAX));
-        struct get get = read_options(work, object);
+        struct kv_dynamo_get get = read_options(work, object);
 
         if (count + keys.count > KV_DYNAMO_ITEMS_MAX) {
             kv_dynamo_refuse(work,
@@ -174,7 +188,8 @@ read_batch(struct kv_dynamo_task *task, struct kv_dynamo_list tables, struct get
 }
 
 /* Writes a RequestItems that asks for these keys. */
-static void write_unprocessed(struct kv_dynamo_task *task, const struct get *gets, size_t count)
+static void
+write_unprocessed(struct kv_dynamo_task *task, const struct kv_dynamo_get *gets, size_t count)
 {
     static const char *const options[] = {
         "AttributesToGet", "ConsistentRead", "ExpressionAttributeNames", "ProjectionExpression"};
@@ -211,7 +226,7 @@ void kv_dynamo_get_batch(struct kv_dynamo_task *task)
     struct kv_dynamo_work *work = &task->work;
     const struct kv_dynamo_list tables =
         kv_dynamo_object(work, kv_dynamo_need(work, task->request, "RequestItems"));
-    struct get *gets = kv_dynamo_alloc(work, KV_DYNAMO_ITEMS_MAX, sizeof *gets);
+    struct kv_dynamo_get *gets = kv_dynamo_alloc(work, KV_DYNAMO_ITEMS_MAX, sizeof *gets);
     const size_t count = gets ? read_batch(task, tables, gets) : 0;
     const struct kv_dynamo_result *results;
     /* The reply, its rows and the response are copies, and others need memory too. */
@@ -219,7 +234,7 @@ void kv_dynamo_get_batch(struct kv_dynamo_task *task)
     size_t n_read = count;
 
     kv_dynamo_capacity_begin(task);
-    while (!(results = fetch(task, gets, n_read, n_read > 1 ? bytes_max : 0))) {
+    while (!(results = kv_dynamo_fetch(task, gets, n_read, n_read > 1 ? bytes_max : 0))) {
         if (!kv_dynamo_ok(work)) {
             return;
         }
@@ -230,7 +245,7 @@ void kv_dynamo_get_batch(struct kv_dynamo_task *task)
         kv_json_put_name(&task->out, tables.at[i].name);
         kv_json_begin_array(&task->out, NULL);
         for (; next < n_read && gets[next].member == &tables.at[i]; next++) {
-            write_item(task, NULL, &gets[next], results[next].rows);
+            kv_dynamo_put_fetched(task, NULL, &gets[next], results[next].rows);
         }
         kv_json_end_array(&task->out);
     }

@@ -1,7 +1,7 @@
-/* Query and Scan. A page is read in pieces, all at the revision of the first. */
+/* Query, Scan and the pages of SELECT. A page is read in pieces, all at the revision of the first.
+ */
 #include "common/math/min_max.h"
-#include "server/api/dynamodb/documents/expression.h"
-#include "server/api/dynamodb/operations/keys.h"
+#include "server/api/dynamodb/operations/items.h"
 
 #include <string.h>
 
@@ -21,7 +21,7 @@ struct page {
     struct kv_dynamo_order order;
     struct kv_dynamo_expressions expressions;
     enum select select;
-    bool is_consistent;
+    enum kv_dynamo_weight weight;
     uint64_t limit;
     struct kv_dynamo_piece piece;
 
@@ -29,18 +29,26 @@ struct page {
     uint64_t bytes; /* by Amazon's count */
     uint64_t stored_bytes, looked_bytes;
     const struct kv_dynamo_value *last; /* the item that has filled the page */
+    struct kv_slice last_key;           /* in the order of the page */
 };
 
 /* ---------------------------------------------------------------- the request */
 
-static void read_index(struct page *page)
+uint64_t kv_dynamo_read_limit(struct kv_dynamo_task *task)
 {
-    struct kv_dynamo_work *work = &page->task->work;
-    const struct kv_slice name =
-        kv_dynamo_name(work, kv_dynamo_find(page->task->request, "IndexName"));
-    const struct kv_dynamo_index *index = kv_dynamo_find_index(page->use->table, name);
-    const enum kv_dynamo_job job =
-        index ? kv_dynamo_job_of(page->use->table, index) : KV_DYNAMO_NO_JOB;
+    const int64_t limit = kv_dynamo_integer(
+        &task->work, kv_dynamo_find(task->request, "Limit"), KV_DYNAMO_FROM_TO(1, INT64_MAX));
+
+    return limit > 0 ? (uint64_t)limit : UINT64_MAX;
+}
+
+struct kv_dynamo_order kv_dynamo_read_order(struct kv_dynamo_work *work,
+                                            const struct kv_dynamo_table *table,
+                                            const struct kv_dynamo_json *index_name)
+{
+    const struct kv_slice name = kv_dynamo_name(work, index_name);
+    const struct kv_dynamo_index *index = kv_dynamo_find_index(table, name);
+    const enum kv_dynamo_job job = index ? kv_dynamo_job_of(table, index) : KV_DYNAMO_NO_JOB;
 
     if (job == KV_DYNAMO_FILL_INDEX) {
         kv_dynamo_refuse(work,
@@ -50,15 +58,15 @@ static void read_index(struct page *page)
         kv_dynamo_refuse(
             work, "The table does not have the specified index: %.*s", KV_DYNAMO_SHOW(name));
     }
-    page->order = (struct kv_dynamo_order){page->use->table, index};
+    return (struct kv_dynamo_order){table, index};
 }
 
-static void read_select(struct page *page)
+/* Reads the member Select, which may be NULL, and checks what the page asks of its index. */
+static void read_select(struct page *page, const struct kv_dynamo_json *json)
 {
     static const char *const words[] = {
         "ALL_ATTRIBUTES", "ALL_PROJECTED_ATTRIBUTES", "SPECIFIC_ATTRIBUTES", "COUNT", NULL};
     struct kv_dynamo_work *work = &page->task->work;
-    const struct kv_dynamo_json *json = kv_dynamo_find(page->task->request, "Select");
     const struct kv_dynamo_program *projection = page->expressions.projection;
     const struct kv_dynamo_index *index = page->order.index;
     const bool is_global = index && !index->is_local;
@@ -94,19 +102,18 @@ static bool begin_page(struct page *page, unsigned takes)
 {
     struct kv_dynamo_task *task = page->task;
     struct kv_dynamo_work *work = &task->work;
-    const int64_t limit = kv_dynamo_integer(
-        work, kv_dynamo_find(task->request, "Limit"), KV_DYNAMO_FROM_TO(1, INT64_MAX));
 
-    page->limit = limit > 0 ? (uint64_t)limit : UINT64_MAX;
-    page->is_consistent = kv_dynamo_flag(work, kv_dynamo_find(task->request, "ConsistentRead"));
+    page->limit = kv_dynamo_read_limit(task);
+    page->weight = kv_dynamo_read_weight(work, task->request);
     kv_dynamo_capacity_begin(task);
     kv_dynamo_compile(work, task->request, takes | KV_DYNAMO_TAKES_PROJECTION, &page->expressions);
     page->use = kv_dynamo_use_table(task, task->request);
     if (!page->use) {
         return false;
     }
-    read_index(page);
-    read_select(page);
+    page->order =
+        kv_dynamo_read_order(work, page->use->table, kv_dynamo_find(task->request, "IndexName"));
+    read_select(page, kv_dynamo_find(task->request, "Select"));
     return kv_dynamo_ok(work);
 }
 
@@ -197,6 +204,7 @@ static void take_row(struct page *page, const struct kv_dynamo_row *row, struct 
         (!page->order.index ||
          kv_slice_equal(kv_dynamo_entry_key(work, page->order, item, row->key, false), entry))) {
         take_item(page, item, row->value);
+        page->last_key = page->order.index ? entry : row->key;
     } else if (++page->n_skipped == SKIPPED_MAX) {
         kv_dynamo_fail(
             work,
@@ -255,13 +263,18 @@ static uint64_t next_limit(const struct page *page)
     return kv_min_u64(kv_min_u64(fitting, PIECE_KEYS_MAX), page->limit - page->n_scanned);
 }
 
+static bool has_keys(struct kv_dynamo_span span)
+{
+    return kv_slice_compare(span.start, span.end) < 0;
+}
+
 static void read_pieces(struct page *page, uint8_t *room)
 {
     struct kv_dynamo_work *work = &page->task->work;
     struct kv_dynamo_piece *piece = &page->piece;
     const struct kv_arena mark = work->arena;
 
-    while (is_open(page) && kv_slice_compare(piece->span.start, piece->span.end) < 0) {
+    while (is_open(page) && has_keys(piece->span)) {
         size_t n = 0;
 
         kv_arena_rewind(&work->arena, &mark);
@@ -282,10 +295,33 @@ static void read_pieces(struct page *page, uint8_t *room)
     }
 }
 
+/* Reads the span of the piece, and counts its capacity. */
+static void read_span(struct page *page, uint8_t *room)
+{
+    const struct kv_dynamo_index *index = page->order.index;
+    const struct kv_arena mark = page->task->work.arena;
+    const uint64_t bytes_before = page->bytes;
+
+    read_pieces(page, room);
+    *(index ? &page->use->index_halves[index->number] : &page->use->halves) +=
+        page->weight * kv_dynamo_units(page->bytes - bytes_before, KV_DYNAMO_READ_UNIT_BYTES);
+    if (!page->last) {
+        kv_arena_rewind(&page->task->work.arena, &mark);
+    }
+}
+
+static void write_last(const struct page *page)
+{
+    if (page->last) {
+        kv_dynamo_put_item(page->task,
+                           "LastEvaluatedKey",
+                           kv_dynamo_keys_of(&page->task->work, page->order, page->last));
+    }
+}
+
 static void write_page(struct page *page)
 {
     struct kv_dynamo_task *task = page->task;
-    const struct kv_dynamo_index *index = page->order.index;
     uint8_t *room = kv_dynamo_alloc(&task->work, KV_KEY_BYTES_MAX, 1);
 
     if (!room) {
@@ -295,19 +331,14 @@ static void write_page(struct page *page)
     if (page->select != COUNT) {
         kv_json_begin_array(&task->out, "Items");
     }
-    read_pieces(page, room);
+    read_span(page, room);
     kv_dynamo_confirm(task); /* an empty span needs no read */
     if (page->select != COUNT) {
         kv_json_end_array(&task->out);
     }
     kv_json_put_uint(&task->out, "Count", page->n_matched);
     kv_json_put_uint(&task->out, "ScannedCount", page->n_scanned);
-    if (page->last) {
-        kv_dynamo_put_item(
-            task, "LastEvaluatedKey", kv_dynamo_keys_of(&task->work, page->order, page->last));
-    }
-    *(index ? &page->use->index_halves[index->number] : &page->use->halves) =
-        (page->is_consistent ? 2 : 1) * kv_dynamo_units(page->bytes, KV_DYNAMO_READ_UNIT_BYTES);
+    write_last(page);
     kv_dynamo_capacity_write(task);
 }
 
@@ -352,4 +383,38 @@ void kv_dynamo_scan(struct kv_dynamo_task *task)
         page.piece.span = kv_dynamo_segment(work, page.order, (uint64_t)segment, (uint64_t)count);
         write_page(&page);
     }
+}
+
+struct kv_slice kv_dynamo_put_selection(struct kv_dynamo_task *task,
+                                        const struct kv_dynamo_selection *selection)
+{
+    struct page page = {
+        .task = task,
+        .use = selection->use,
+        .order = selection->order,
+        .expressions = {.condition = selection->filter, .projection = selection->projection},
+        .piece.is_descending = selection->is_descending};
+    uint8_t *room = kv_dynamo_alloc(&task->work, KV_KEY_BYTES_MAX, 1);
+    size_t n = 0;
+
+    page.limit = kv_dynamo_read_limit(task);
+    page.weight = kv_dynamo_read_weight(&task->work, task->request);
+    read_select(&page, NULL);
+    kv_json_begin_array(&task->out, "Items");
+    for (; n < selection->n_spans && is_open(&page); n++) {
+        page.piece.span = selection->spans[n];
+        if (n == 0 && selection->after.size > 0) {
+            pass(&page, selection->after, room);
+        }
+        read_span(&page, room);
+    }
+    kv_dynamo_confirm(task);
+    kv_json_end_array(&task->out);
+    /* Unlike a Query, a SELECT ends with the page that has its last possible key. */
+    if (page.last && n == selection->n_spans) {
+        pass(&page, page.last_key, room);
+        page.last = has_keys(page.piece.span) ? page.last : NULL;
+    }
+    write_last(&page);
+    return page.last ? page.last_key : kv_slice_of(NULL, 0);
 }

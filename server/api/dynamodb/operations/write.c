@@ -1,19 +1,17 @@
 /* The requests and responses of the five operations that write items. */
 #include "common/fiber.h"
-#include "server/api/dynamodb/operations/commit.h"
+#include "server/api/dynamodb/operations/items.h"
 
 #include <string.h>
 #include <xxhash.h>
 
 enum { TOKEN_BYTES_MAX = 36, GIGABYTE_BITS = 30 };
 
-enum returned { NONE, ALL_OLD, UPDATED_OLD, ALL_NEW, UPDATED_NEW };
-
 static const char *const old_or_none[] = {"NONE", "ALL_OLD", NULL};
 
 /* ---------------------------------------------------------------- actions */
 
-static struct kv_dynamo_write begin_write(struct kv_dynamo_task *task, size_t capacity)
+struct kv_dynamo_write kv_dynamo_begin_write(struct kv_dynamo_task *task, size_t capacity)
 {
     kv_dynamo_capacity_begin(task);
     return (struct kv_dynamo_write){
@@ -35,23 +33,16 @@ static bool wants_collection(struct kv_dynamo_task *task, const struct kv_dynamo
     return false;
 }
 
-/* Completes an action that has its table by the Item or Key of `object`, and adds it. */
-static void add_action(struct kv_dynamo_write *write,
-                       struct kv_dynamo_action *action,
-                       struct kv_dynamo_list object)
+void kv_dynamo_add_action(struct kv_dynamo_write *write, struct kv_dynamo_action *action)
 {
     struct kv_dynamo_work *work = &write->task->work;
     const struct kv_dynamo_table *table = action->use->table;
     const struct kv_slice *name;
 
-    action->wants_collection =
-        wants_collection(write->task, table) && action->verb != KV_DYNAMO_CHECK;
     if (action->verb == KV_DYNAMO_PUT) {
-        action->given = kv_dynamo_item(work, kv_dynamo_need(work, object, "Item"));
         action->key = kv_dynamo_item_key(work, table, action->given);
         kv_dynamo_check_item(work, action, action->given);
     } else {
-        action->given = kv_dynamo_item(work, kv_dynamo_need(work, object, "Key"));
         action->key =
             kv_dynamo_exact_key(work, (struct kv_dynamo_order){.table = table}, action->given);
     }
@@ -78,6 +69,26 @@ static void add_action(struct kv_dynamo_write *write,
     write->actions[write->count++] = *action;
 }
 
+/* Completes an action that has its table by the Item or Key of `object`, and adds it. */
+static void read_item(struct kv_dynamo_write *write,
+                      struct kv_dynamo_action *action,
+                      struct kv_dynamo_list object)
+{
+    struct kv_dynamo_work *work = &write->task->work;
+
+    action->wants_collection =
+        wants_collection(write->task, action->use->table) && action->verb != KV_DYNAMO_CHECK;
+    action->given = kv_dynamo_item(
+        work, kv_dynamo_need(work, object, action->verb == KV_DYNAMO_PUT ? "Item" : "Key"));
+    kv_dynamo_add_action(write, action);
+}
+
+bool kv_dynamo_shows_failed_item(struct kv_dynamo_work *work, struct kv_dynamo_list object)
+{
+    return kv_dynamo_word(
+        work, kv_dynamo_find(object, "ReturnValuesOnConditionCheckFailure"), old_or_none);
+}
+
 /* Reads an action that names its table, and may have expressions. */
 static void
 read_action(struct kv_dynamo_write *write, enum kv_dynamo_verb verb, struct kv_dynamo_list object)
@@ -93,11 +104,10 @@ read_action(struct kv_dynamo_write *write, enum kv_dynamo_verb verb, struct kv_d
                       &expressions);
     action.condition = expressions.condition;
     action.update = expressions.update;
-    action.shows_failed_item = kv_dynamo_word(
-        work, kv_dynamo_find(object, "ReturnValuesOnConditionCheckFailure"), old_or_none);
+    action.shows_failed_item = kv_dynamo_shows_failed_item(work, object);
     action.use = kv_dynamo_use_table(write->task, object);
     if (action.use) {
-        add_action(write, &action, object);
+        read_item(write, &action, object);
     }
 }
 
@@ -124,7 +134,7 @@ static struct kv_dynamo_list read_choice(struct kv_dynamo_work *work,
     return kv_dynamo_object(work, kv_dynamo_find(object, names[*ret_verb]));
 }
 
-static void write_failed_item(struct kv_dynamo_task *task, const struct kv_dynamo_action *action)
+void kv_dynamo_put_failed_item(struct kv_dynamo_task *task, const struct kv_dynamo_action *action)
 {
     if (action->failure == KV_DYNAMO_CONDITION && action->shows_failed_item &&
         action->row.revision != 0) {
@@ -199,18 +209,26 @@ static void write_collections(const struct kv_dynamo_write *write)
 
 /* ---------------------------------------------------------------- one item */
 
-static void write_attributes(struct kv_dynamo_task *task,
-                             const struct kv_dynamo_action *action,
-                             enum returned returned)
+void kv_dynamo_fail_action(struct kv_dynamo_task *task, const struct kv_dynamo_action *action)
 {
-    const struct kv_dynamo_value *item = returned >= ALL_NEW ? action->after : action->before;
+    kv_dynamo_put_failed_item(task, action);
+    kv_dynamo_fail(&task->work, action->failure, "%.*s", KV_DYNAMO_SHOW(action->message));
+}
 
-    if (item && (returned == UPDATED_OLD || returned == UPDATED_NEW)) {
+void kv_dynamo_put_returned(struct kv_dynamo_task *task,
+                            const char *name,
+                            const struct kv_dynamo_action *action,
+                            enum kv_dynamo_returned returned)
+{
+    const struct kv_dynamo_value *item =
+        returned >= KV_DYNAMO_ALL_NEW ? action->after : action->before;
+
+    if (item && (returned == KV_DYNAMO_UPDATED_OLD || returned == KV_DYNAMO_UPDATED_NEW)) {
         task->work.looked_bytes = 0;
         item = kv_dynamo_updated(&task->work, action->update, item);
     }
-    if (returned != NONE && item && item->count > 0) {
-        kv_dynamo_put_item(task, "Attributes", item);
+    if (returned != KV_DYNAMO_NOTHING && item && item->count > 0) {
+        kv_dynamo_put_item(task, name, item);
     }
 }
 
@@ -218,23 +236,22 @@ static void write_one(struct kv_dynamo_task *task, enum kv_dynamo_verb verb)
 {
     static const char *const words[] = {
         "NONE", "ALL_OLD", "UPDATED_OLD", "ALL_NEW", "UPDATED_NEW", NULL};
-    const enum returned returned = kv_dynamo_word(&task->work,
-                                                  kv_dynamo_find(task->request, "ReturnValues"),
-                                                  verb == KV_DYNAMO_UPDATE ? words : old_or_none);
-    struct kv_dynamo_write write = begin_write(task, 1);
+    const enum kv_dynamo_returned returned =
+        kv_dynamo_word(&task->work,
+                       kv_dynamo_find(task->request, "ReturnValues"),
+                       verb == KV_DYNAMO_UPDATE ? words : old_or_none);
+    struct kv_dynamo_write write = kv_dynamo_begin_write(task, 1);
 
-    write.wants_before = returned != NONE;
+    write.wants_before = returned != KV_DYNAMO_NOTHING;
     read_action(&write, verb, task->request);
     if (kv_dynamo_commit(&write)) {
-        write_attributes(task, write.actions, returned);
+        kv_dynamo_put_returned(task, "Attributes", write.actions, returned);
         if (write.actions->wants_collection) {
             write_collection(task, "ItemCollectionMetrics", write.actions);
         }
         kv_dynamo_capacity_write(task);
     } else if (kv_dynamo_ok(&task->work)) {
-        write_failed_item(task, write.actions);
-        kv_dynamo_fail(
-            &task->work, KV_DYNAMO_CONDITION, "%.*s", KV_DYNAMO_SHOW(write.actions->message));
+        kv_dynamo_fail_action(task, write.actions);
     }
 }
 
@@ -263,7 +280,7 @@ void kv_dynamo_write_batch(struct kv_dynamo_task *task)
     struct kv_dynamo_work *work = &task->work;
     const struct kv_dynamo_list tables =
         kv_dynamo_object(work, kv_dynamo_need(work, task->request, "RequestItems"));
-    struct kv_dynamo_write write = begin_write(task, KV_DYNAMO_BATCH_WRITES_MAX);
+    struct kv_dynamo_write write = kv_dynamo_begin_write(task, KV_DYNAMO_BATCH_WRITES_MAX);
 
     if (tables.count == 0) {
         kv_dynamo_refuse(work, "RequestItems is empty");
@@ -285,7 +302,7 @@ void kv_dynamo_write_batch(struct kv_dynamo_task *task)
         for (size_t j = 0; use && j < list.count && kv_dynamo_ok(work); j++) {
             struct kv_dynamo_action action = {.use = use};
 
-            add_action(&write, &action, read_choice(work, &list.at[j], names, rule, &action.verb));
+            read_item(&write, &action, read_choice(work, &list.at[j], names, rule, &action.verb));
         }
     }
     if (kv_dynamo_commit(&write)) {
@@ -331,6 +348,25 @@ static uint64_t hash_json(struct kv_slice text)
     return sum;
 }
 
+struct kv_slice kv_dynamo_read_token(struct kv_dynamo_task *task)
+{
+    return kv_dynamo_string(&task->work,
+                            kv_dynamo_find(task->request, "ClientRequestToken"),
+                            KV_DYNAMO_FROM_TO(1, TOKEN_BYTES_MAX));
+}
+
+void kv_dynamo_set_token(struct kv_dynamo_write *write,
+                         struct kv_slice token,
+                         const struct kv_dynamo_json *source)
+{
+    struct kv_dynamo_work *work = &write->task->work;
+
+    if (token.size > 0 && kv_dynamo_ok(work)) {
+        write->token_key = kv_dynamo_token_key(work, write->actions->use->table, token);
+        kv_put_u64_be(write->request_hash, hash_json(source->text));
+    }
+}
+
 static const char *reason_of(const struct kv_dynamo_action *action)
 {
     if (action->failure == KV_DYNAMO_OK) {
@@ -354,7 +390,7 @@ static void cancel(const struct kv_dynamo_write *write)
         if (action->failure != KV_DYNAMO_OK) {
             kv_json_put_text(&task->out, "Message", action->message);
         }
-        write_failed_item(task, action);
+        kv_dynamo_put_failed_item(task, action);
         kv_json_end_object(&task->out);
         codes = kv_dynamo_join(&task->work,
                                codes,
@@ -371,6 +407,17 @@ static void cancel(const struct kv_dynamo_write *write)
         (const char *)codes.data);
 }
 
+void kv_dynamo_answer_writes(const struct kv_dynamo_write *write, bool is_committed)
+{
+    if (is_committed) {
+        write_collections(write);
+        kv_dynamo_capacities_write(
+            write->task, write->is_repetition ? "ReadCapacityUnits" : "WriteCapacityUnits");
+    } else if (kv_dynamo_ok(&write->task->work)) {
+        cancel(write);
+    }
+}
+
 void kv_dynamo_write_transaction(struct kv_dynamo_task *task)
 {
     static const char *const names[] = {"Put", "Delete", "Update", "ConditionCheck", NULL};
@@ -380,11 +427,8 @@ void kv_dynamo_write_transaction(struct kv_dynamo_task *task)
     const struct kv_dynamo_json *items = kv_dynamo_need(work, task->request, "TransactItems");
     const struct kv_dynamo_list list =
         kv_dynamo_array(work, items, KV_DYNAMO_FROM_TO(1, KV_DYNAMO_ITEMS_MAX));
-    const struct kv_slice token =
-        kv_dynamo_string(work,
-                         kv_dynamo_find(task->request, "ClientRequestToken"),
-                         KV_DYNAMO_FROM_TO(1, TOKEN_BYTES_MAX));
-    struct kv_dynamo_write write = begin_write(task, list.count);
+    const struct kv_slice token = kv_dynamo_read_token(task);
+    struct kv_dynamo_write write = kv_dynamo_begin_write(task, list.count);
 
     write.is_transaction = true;
     for (size_t i = 0; i < list.count && kv_dynamo_ok(work); i++) {
@@ -398,15 +442,6 @@ void kv_dynamo_write_transaction(struct kv_dynamo_task *task)
         }
         read_action(&write, verb, object);
     }
-    if (token.size > 0 && kv_dynamo_ok(work)) {
-        write.token_key = kv_dynamo_token_key(work, write.actions->use->table, token);
-        kv_put_u64_be(write.request_hash, hash_json(items->text));
-    }
-    if (kv_dynamo_commit(&write)) {
-        write_collections(&write);
-        kv_dynamo_capacities_write(
-            task, write.is_repetition ? "ReadCapacityUnits" : "WriteCapacityUnits");
-    } else if (kv_dynamo_ok(work)) {
-        cancel(&write);
-    }
+    kv_dynamo_set_token(&write, token, items);
+    kv_dynamo_answer_writes(&write, kv_dynamo_commit(&write));
 }
