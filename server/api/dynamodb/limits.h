@@ -13,6 +13,13 @@ enum {
     /* A level of an item has two of JSON, and a request wraps its items. */
     KV_DYNAMO_JSON_DEPTH_MAX = 2 * KV_DYNAMO_DEPTH_MAX + 16,
     KV_DYNAMO_EXPRESSION_BYTES_MAX = 4096,
+    KV_DYNAMO_STATEMENT_CHARACTERS_MAX = 8192,
+    /* Open parentheses and operators. Amazon's 300 operators need fewer. */
+    KV_DYNAMO_STATEMENT_DEPTH_MAX = 1024,
+    /* AND multiplies the key conditions of a WHERE. This has room for Amazon's 50 partitions with
+     * 100 sort keys each. Further conditions only filter. */
+    KV_DYNAMO_COMBINED_TERMS_MAX = 8192,
+    KV_DYNAMO_BATCH_STATEMENTS_MAX = 25,
     /* What expressions may look at in one item, or in one page: this bounds their time. */
     KV_DYNAMO_LOOKED_BYTES_MAX = 16 * 1024 * 1024,
     KV_DYNAMO_PARTITION_KEY_BYTES_MAX = 2048,

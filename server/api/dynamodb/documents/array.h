@@ -1,4 +1,4 @@
-/* Arrays in a work's arena. Private to this folder. Pure; errors as in work.h. */
+/* Arrays in a work's arena. For this folder and partiql/. Pure; errors as in work.h. */
 #ifndef KV_DYNAMO_ARRAY_H
 #define KV_DYNAMO_ARRAY_H
 

@@ -236,14 +236,22 @@ static const struct kv_dynamo_value *finish(struct reader *reader)
     return kv_dynamo_json_end(reader->work, &reader->json) ? reader->stack : NULL;
 }
 
-const struct kv_dynamo_value *kv_dynamo_item_read(struct kv_dynamo_work *work, struct kv_slice text)
+/* Reads a map or list that has no type around it. */
+static const struct kv_dynamo_value *read_bare(struct kv_dynamo_work *work,
+                                               enum kv_dynamo_type type,
+                                               struct kv_slice name,
+                                               struct kv_slice text)
 {
-    struct reader reader = {
-        .work = work, .json = kv_dynamo_json_reader(text), .attribute = kv_slice_str("Item")};
+    struct reader reader = {.work = work, .json = kv_dynamo_json_reader(text), .attribute = name};
     const struct kv_json_token token = next(&reader);
 
-    push(&reader, KV_DYNAMO_M, (struct kv_slice){0}, &token);
+    push(&reader, type, (struct kv_slice){0}, &token);
     return finish(&reader);
+}
+
+const struct kv_dynamo_value *kv_dynamo_item_read(struct kv_dynamo_work *work, struct kv_slice text)
+{
+    return read_bare(work, KV_DYNAMO_M, kv_slice_str("Item"), text);
 }
 
 const struct kv_dynamo_value *kv_dynamo_item(struct kv_dynamo_work *work,
@@ -267,4 +275,13 @@ const struct kv_dynamo_value *kv_dynamo_value_read(struct kv_dynamo_work *work,
     reader.json = kv_dynamo_json_reader(json->text);
     begin_typed(&reader, name, next(&reader));
     return finish(&reader);
+}
+
+const struct kv_dynamo_value *kv_dynamo_values_read(struct kv_dynamo_work *work,
+                                                    const struct kv_dynamo_json *json)
+{
+    if (!json || !kv_dynamo_json_expect(work, json->name, json->kind, KV_JSON_ARRAY)) {
+        return NULL;
+    }
+    return read_bare(work, KV_DYNAMO_L, json->name, json->text);
 }

@@ -1,4 +1,4 @@
-/* What this folder does with values, beyond item.h. Private to it. Pure; errors as in work.h. */
+/* What this folder and partiql/ do with values, beyond item.h. Pure; errors as in work.h. */
 #ifndef KV_DYNAMO_VALUE_H
 #define KV_DYNAMO_VALUE_H
 
@@ -38,6 +38,9 @@ bool kv_dynamo_type_named(struct kv_slice name, enum kv_dynamo_type *ret_type);
 const struct kv_dynamo_value *kv_dynamo_value_read(struct kv_dynamo_work *work,
                                                    const struct kv_dynamo_json *json,
                                                    struct kv_slice name);
+/* Reads an array of such values as a list. Returns NULL for NULL. */
+const struct kv_dynamo_value *kv_dynamo_values_read(struct kv_dynamo_work *work,
+                                                    const struct kv_dynamo_json *json);
 /* Returns a copy that shares the bytes or elements. */
 const struct kv_dynamo_value *kv_dynamo_value_new(struct kv_dynamo_work *work,
                                                   struct kv_dynamo_value value);

@@ -71,6 +71,23 @@ const char *kv_dynamo_error_name(enum kv_dynamo_error error)
     return errors[error].name;
 }
 
+const char *kv_dynamo_error_code(enum kv_dynamo_error error)
+{
+    static const char *const codes[KV_DYNAMO_ERROR_COUNT] = {
+        [KV_DYNAMO_OK] = "None",
+        [KV_DYNAMO_VALIDATION] = "ValidationError",
+        [KV_DYNAMO_NOT_FOUND] = "ResourceNotFound",
+        [KV_DYNAMO_CONDITION] = "ConditionalCheckFailed",
+        [KV_DYNAMO_DUPLICATE] = "DuplicateItem",
+        [KV_DYNAMO_THROTTLING] = "ThrottlingError",
+        [KV_DYNAMO_NO_SPACE] = "ItemCollectionSizeLimitExceeded",
+        [KV_DYNAMO_DENIED] = "AccessDenied",
+        [KV_DYNAMO_UNKNOWN_CLIENT] = "AccessDenied",
+    };
+
+    return codes[error] ? codes[error] : "InternalServerError";
+}
+
 unsigned kv_dynamo_error_status(enum kv_dynamo_error error)
 {
     return errors[error].status;

@@ -22,6 +22,7 @@
     X(IN_USE, "ResourceInUseException", 400)                       \
     X(LIMIT, "LimitExceededException", 400)                        \
     X(CONDITION, "ConditionalCheckFailedException", 400)           \
+    X(DUPLICATE, "DuplicateItemException", 400)                    \
     X(CANCELED, "TransactionCanceledException", 400)               \
     X(TOKEN_MISMATCH, "IdempotentParameterMismatchException", 400) \
     X(EXPIRED_ITERATOR, "ExpiredIteratorException", 400)           \
@@ -80,6 +81,8 @@ void *kv_dynamo_alloc(struct kv_dynamo_work *work, size_t count, size_t size) KV
 struct kv_slice kv_dynamo_copy(struct kv_dynamo_work *work, struct kv_slice bytes);
 
 const char *kv_dynamo_error_name(enum kv_dynamo_error error);
+/* Returns the Code of an error in one action of a transaction, or in one statement of a batch. */
+const char *kv_dynamo_error_code(enum kv_dynamo_error error);
 unsigned kv_dynamo_error_status(enum kv_dynamo_error error);
 /* Writes the members `__type` and `message` into an open object. */
 void kv_dynamo_error_write(struct kv_json_writer *writer,

@@ -367,14 +367,6 @@ void kv_dynamo_set_token(struct kv_dynamo_write *write,
     }
 }
 
-static const char *reason_of(const struct kv_dynamo_action *action)
-{
-    if (action->failure == KV_DYNAMO_OK) {
-        return "None";
-    }
-    return action->failure == KV_DYNAMO_CONDITION ? "ConditionalCheckFailed" : "ValidationError";
-}
-
 /* The message repeats the codes, since older SDKs show nothing else. */
 static void cancel(const struct kv_dynamo_write *write)
 {
@@ -384,19 +376,19 @@ static void cancel(const struct kv_dynamo_write *write)
     kv_json_begin_array(&task->out, "CancellationReasons");
     for (size_t i = 0; i < write->count; i++) {
         const struct kv_dynamo_action *action = &write->actions[i];
+        const char *code = kv_dynamo_error_code(action->failure);
 
         kv_json_begin_object(&task->out, NULL);
-        kv_json_put_string(&task->out, "Code", reason_of(action));
+        kv_json_put_string(&task->out, "Code", code);
         if (action->failure != KV_DYNAMO_OK) {
             kv_json_put_text(&task->out, "Message", action->message);
         }
         kv_dynamo_put_failed_item(task, action);
         kv_json_end_object(&task->out);
-        codes = kv_dynamo_join(&task->work,
-                               codes,
-                               kv_dynamo_join(&task->work,
-                                              kv_slice_str(i > 0 ? ", " : ""),
-                                              kv_slice_str(reason_of(action))));
+        codes = kv_dynamo_join(
+            &task->work,
+            codes,
+            kv_dynamo_join(&task->work, kv_slice_str(i > 0 ? ", " : ""), kv_slice_str(code)));
     }
     kv_json_end_array(&task->out);
     kv_dynamo_fail(
