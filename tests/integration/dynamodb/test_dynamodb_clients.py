@@ -74,8 +74,10 @@ def test_javascript(port, name):
 
 
 def test_electrodb(port):
-    settings = {"AttributeDefinitions": definitions(pk="S", sk="S", gpk="S", gsk="S"),
-                "GlobalSecondaryIndexes": [index("gsi", "gpk", "gsk")]}
+    settings = {"AttributeDefinitions": definitions(pk="S", sk="S", gpk="S", gsk="S", pier="S",
+                                                    day="S", hour="N", id="S"),
+                "GlobalSecondaryIndexes": [index("gsi", "gpk", "gsk"),
+                                           index("times", ["pier", "day"], ["hour", "id"])]}
     table = Dynamo(port).create(settings, pk="S", sk="S")
     assert aws_clients.nodejs(port, PROGRAMS / "electrodb.js", table.name) == "done\n"
 

@@ -56,9 +56,10 @@ def values(**named):
     return {f":{name}": typed(value) for name, value in named.items()}
 
 
-def schema(*names):
-    return [{"AttributeName": name, "KeyType": kind}
-            for name, kind in zip(names, ("HASH", "RANGE"))]
+def schema(*keys):
+    """keys: the partition key, and perhaps the sort key. Each is a name, or a list of names."""
+    return [{"AttributeName": name, "KeyType": kind} for key, kind in zip(keys, ("HASH", "RANGE"))
+            for name in ([key] if isinstance(key, str) else key)]
 
 
 def definitions(**types):

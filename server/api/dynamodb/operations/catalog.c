@@ -8,8 +8,8 @@
 #include <xxhash.h>
 
 enum {
-    CACHED_BYTES_MAX = 4 * 1024 * 1024, /* of a thread: about 400 usual tables */
-    DEFINITION_BYTES_MAX = 1024 * 1024, /* parsed: the largest has less than this */
+    CACHED_BYTES_MAX = 4 * 1024 * 1024,     /* of a thread: about 400 usual tables */
+    DEFINITION_BYTES_MAX = 2 * 1024 * 1024, /* parsed: the largest has less than this */
     CHUNK_BYTES = 1024,
     JOB_CHECK_NS = 1000000000,
 };

@@ -1,11 +1,11 @@
-// ElectroDB keeps two kinds of entities in one table, which the first argument names.
+// ElectroDB keeps three kinds of entities in one table, which the first argument names.
 const assert = require('node:assert/strict');
 const { DynamoDBClient } = require('@aws-sdk/client-dynamodb');
 const { Entity, Service } = require('electrodb');
 
 const client = new DynamoDBClient({ endpoint: new URL(process.env.DYNAMODB_ENDPOINT).href });
 
-function entity(name, attributes) {
+function entity(name, attributes, indexes = {}) {
   return new Entity({
     model: { entity: name, service: 'harbor', version: '1' },
     attributes: { id: { type: 'string' }, pier: { type: 'string' }, ...attributes },
@@ -13,6 +13,7 @@ function entity(name, attributes) {
       byId: { pk: { field: 'pk', composite: ['id'] }, sk: { field: 'sk', composite: [] } },
       byPier: { index: 'gsi', collection: 'atPier',
         pk: { field: 'gpk', composite: ['pier'] }, sk: { field: 'gsk', composite: ['id'] } },
+      ...indexes,
     },
   }, { client, table: process.argv[2] });
 }
@@ -20,6 +21,9 @@ function entity(name, attributes) {
 const ship = entity('ship', { tons: { type: 'number' }, flags: { type: 'set', items: 'string' },
   log: { type: 'list', items: { type: 'string' } } });
 const crane = entity('crane', { lifted: { type: 'number' } });
+const visit = entity('visit', { day: { type: 'string' }, hour: { type: 'number' } }, {
+  byTime: { index: 'times', type: 'composite', pk: { composite: ['pier', 'day'] }, sk: { composite: ['hour', 'id'] } },
+});
 const harbor = new Service({ ship, crane });
 const ids = (entities) => entities.map((one) => one.id);
 
@@ -44,6 +48,14 @@ async function main() {
   assert.equal((await crane.get({ id: 'k' }).go()).data.lifted, 8);
   await ship.delete([{ id: 'a' }, { id: 'c' }]).go();
   assert.deepEqual((await ship.scan.go()).data.map((one) => one.tons), [3]);
+
+  const monday = { pier: 'north', day: 'monday' };
+  await visit.put([10, 9, 23, 9].map((hour, i) => ({ ...monday, hour, id: `v${i}` }))).go();
+  await visit.put({ ...monday, day: 'friday', hour: 9, id: 'other' }).go();
+  const found = async (query) => ids((await query.go({ limit: 1, pages: 'all' })).data);
+  assert.deepEqual(await found(visit.query.byTime(monday)), ['v1', 'v3', 'v0', 'v2']);
+  assert.deepEqual(await found(visit.query.byTime(monday).gte({ hour: 10 })), ['v0', 'v2']);
+  assert.deepEqual(await found(visit.query.byTime({ ...monday, hour: 9 }).gt({ id: 'v1' })), ['v3']);
   console.log('done');
 }
 

@@ -14,7 +14,14 @@ async function main() {
     BillingMode: 'PAY_PER_REQUEST',
     KeySchema: [{ AttributeName: 'sensor', KeyType: 'HASH' }, { AttributeName: 'tick', KeyType: 'RANGE' }],
     AttributeDefinitions: [
-      { AttributeName: 'sensor', AttributeType: 'S' }, { AttributeName: 'tick', AttributeType: 'N' }],
+      { AttributeName: 'sensor', AttributeType: 'S' }, { AttributeName: 'tick', AttributeType: 'N' },
+      { AttributeName: 'day', AttributeType: 'N' }, { AttributeName: 'level', AttributeType: 'N' }],
+    GlobalSecondaryIndexes: [{
+      IndexName: 'levels',
+      KeySchema: Object.entries({ sensor: 'HASH', day: 'HASH', level: 'RANGE', tick: 'RANGE' })
+        .map(([AttributeName, KeyType]) => ({ AttributeName, KeyType })),
+      Projection: { ProjectionType: 'KEYS_ONLY' },
+    }],
   });
   assert(Math.abs(TableDescription.CreationDateTime - Date.now()) < 600_000);
   await waitUntilTableExists(waiter, { TableName });
@@ -26,13 +33,20 @@ async function main() {
   await documents.put(create);
   assert.deepEqual((await documents.get({ TableName, Key })).Item, Item);
 
-  const puts = [10, 9, 100, 1].map((tick) => ({ PutRequest: { Item: { sensor: 'roof', tick } } }));
+  const puts = [10, 9, 100, 1].map((tick) => ({
+    PutRequest: { Item: { sensor: 'roof', tick, day: 1, level: tick % 2 } } }));
   await documents.batchWrite({ RequestItems: { [TableName]: puts } });
   const pages = [];
   for await (const page of paginateQuery({ client: documents, pageSize: 2 }, {
     TableName, KeyConditionExpression: 'sensor = :s', ExpressionAttributeValues: { ':s': 'roof' },
   })) pages.push(page.Items.map((item) => item.tick));
   assert.deepEqual(pages, [[-0.5, 1], [9, 10], [100]]);
+  const ticks = [];
+  for await (const page of paginateQuery({ client: documents, pageSize: 3 }, {
+    TableName, IndexName: 'levels', KeyConditionExpression: 'sensor = :s AND #d = :d',
+    ExpressionAttributeNames: { '#d': 'day' }, ExpressionAttributeValues: { ':s': 'roof', ':d': 1 },
+  })) ticks.push(...page.Items.map((item) => item.tick));
+  assert.deepEqual(ticks, [10, 100, 1, 9]);
 
   const refusal = await documents.put({ ...create, ReturnValuesOnConditionCheckFailure: 'ALL_OLD' })
     .catch((error) => error);
