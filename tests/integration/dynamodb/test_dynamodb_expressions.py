@@ -7,6 +7,7 @@ import pytest
 import expression_model
 import legacy_cases
 from dynamo import VALIDATION, item, typed, values
+from dynamo_cases import action, change, no_write
 from kvcluster import LONG
 from legacy_cases import compared, filled, passing
 
@@ -46,6 +47,24 @@ def test_legacy_rules_that_dynalite_lacks(db):
         ExpressionAttributeValues=values(v="a"))
     table.call("UpdateItem", Key=item(p="new", s=0), AttributeUpdates={"a": {"Action": "DELETE"}})
     assert table.get(p="new", s=0) is None
+
+
+def test_an_update_that_only_removes_creates_no_item(db):
+    table, key = db.create(), item(p="absent")
+    with no_write(db):
+        for update in ({"UpdateExpression": "REMOVE holder"}, change("DELETE a :v", v={1}),
+                       change("REMOVE b, c DELETE a :v", v={1})):
+            assert table.call("UpdateItem", Key=key, ReturnValues="ALL_NEW", **update) == {}
+            db.call("TransactWriteItems",
+                    TransactItems=[action("Update", table, Key=key, **update)])
+        table.refuses(VALIDATION, "UpdateItem", "path", Key=key, UpdateExpression="REMOVE a.b")
+    for p, update in {"none": {}, "empty": {"AttributeUpdates": {}},
+                      "set": change("REMOVE a SET b = :v", v=1),
+                      "add": change("REMOVE b ADD a :v", v=1)}.items():
+        table.call("UpdateItem", Key=item(p=p), **update)
+        assert table.get(p=p)
+    table.call("UpdateItem", Key=item(p="set"), UpdateExpression="REMOVE b")
+    assert table.get(p="set") == item(p="set")
 
 
 def normal(number):

@@ -62,7 +62,7 @@ bool kv_dynamo_holds(struct kv_dynamo_work *work,
 const struct kv_dynamo_value *kv_dynamo_update(struct kv_dynamo_work *work,
                                                const struct kv_dynamo_program *update,
                                                const struct kv_dynamo_value *item);
-/* Tells whether an update creates an absent item. AttributeUpdates that only delete do not. */
+/* Tells whether an update creates an absent item. REMOVE and DELETE alone do not. */
 bool kv_dynamo_update_creates(const struct kv_dynamo_program *update);
 /* Returns the part of an item that a projection names, which may be empty. NULL names all. */
 const struct kv_dynamo_value *kv_dynamo_project(struct kv_dynamo_work *work,

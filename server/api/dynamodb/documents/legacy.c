@@ -184,7 +184,6 @@ static void emit_update(struct kv_dynamo_builder *builder, const struct kv_dynam
     const struct kv_dynamo_value *value =
         kv_dynamo_value_read(work, kv_dynamo_find(fields, "Value"), member->name);
 
-    builder->program.only_deletes &= op == KV_DYNAMO_OP_DELETE;
     emit_attribute(builder, member->name);
     if (!value && op == KV_DYNAMO_OP_DELETE) {
         kv_dynamo_emit(builder, KV_DYNAMO_OP_REMOVE, 1);
@@ -203,7 +202,6 @@ static void emit_updates(struct kv_dynamo_builder *builder, const struct kv_dyna
 {
     const struct kv_dynamo_list members = kv_dynamo_object(builder->work, json);
 
-    builder->program.only_deletes = true;
     for (size_t i = 0; i < members.count && kv_dynamo_ok(builder->work); i++) {
         emit_update(builder, &members.at[i]);
     }

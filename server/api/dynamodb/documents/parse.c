@@ -186,6 +186,7 @@ static struct kv_dynamo_step parse_name(struct parser *parser)
     const struct kv_dynamo_value *name;
 
     if (is_letter(byte_at(parser->token, 0))) {
+        kv_dynamo_strict_name(parser->builder, step.name);
         advance(parser);
     } else if ((name = parse_placeholder(parser, '#'))) {
         step.name = name->bytes;
@@ -296,9 +297,16 @@ static void parse_operand(struct parser *parser)
 
 static void close_parentheses(struct parser *parser)
 {
+    size_t group_end = 0; /* the size of the code, when the last ")" has closed a group */
+
     for (const struct pending *open; is_at(parser, ")") && (open = reduce(parser, DISJUNCTION));) {
         if (open->binding == ARGUMENTS) {
             kv_dynamo_emit(parser->builder, open->op, open->n_operands);
+        } else if (parser->builder->work->is_strict &&
+                   group_end == parser->builder->program.n_code) {
+            kv_dynamo_invalid(parser->builder, "%s", "The expression has redundant parentheses;");
+        } else {
+            group_end = parser->builder->program.n_code;
         }
         parser->count--;
         advance(parser);
@@ -417,4 +425,5 @@ void kv_dynamo_parse(struct kv_dynamo_builder *builder,
     if (parser.token.size > 0) {
         fail_syntax(&parser);
     }
+    kv_dynamo_strict_operators(builder);
 }

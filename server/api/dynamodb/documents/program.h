@@ -83,7 +83,6 @@ enum kv_dynamo_program_kind {
 struct kv_dynamo_program {
     enum kv_dynamo_program_kind kind;
     const char *parameter; /* its source, for messages */
-    bool only_deletes;     /* of AttributeUpdates */
     struct kv_dynamo_instruction *code;
     size_t n_code;
     struct kv_dynamo_target *targets; /* sorted and disjoint, except in a condition */
@@ -124,6 +123,12 @@ void kv_dynamo_parse(struct kv_dynamo_builder *builder,
                      struct kv_slice text,
                      struct kv_dynamo_placeholders *names,
                      struct kv_dynamo_placeholders *values);
+
+/* strict.c. These do nothing unless the work is strict. */
+/* Checks a name that is written without a placeholder. */
+void kv_dynamo_strict_name(struct kv_dynamo_builder *builder, struct kv_slice name);
+/* Checks the operators and functions of a whole expression. */
+void kv_dynamo_strict_operators(struct kv_dynamo_builder *builder);
 
 /* legacy.c. `joiner` is AND or OR, and joins conditions. */
 void kv_dynamo_parse_legacy(struct kv_dynamo_builder *builder,

@@ -211,7 +211,17 @@ const struct kv_dynamo_value *kv_dynamo_update(struct kv_dynamo_work *work,
 
 bool kv_dynamo_update_creates(const struct kv_dynamo_program *update)
 {
-    return !update || !update->only_deletes;
+    bool creates = !update;
+
+    for (size_t i = 0; !creates && i < update->n_targets; i++) {
+        const struct kv_dynamo_target *target = &update->targets[i];
+        const enum kv_dynamo_op op = update->code[target->action].op;
+
+        /* A nested path has no parent in an absent item: kv_dynamo_update() refuses it. */
+        creates =
+            (op != KV_DYNAMO_OP_REMOVE && op != KV_DYNAMO_OP_DELETE) || target->path.count > 1;
+    }
+    return creates;
 }
 
 static const struct kv_dynamo_value *keep_targets(struct kv_dynamo_work *work,
