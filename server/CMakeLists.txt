@@ -19,7 +19,7 @@ add_custom_command(OUTPUT console_files.c COMMAND ${CMAKE_COMMAND} -DOUTPUT=cons
 target_sources(kvnet PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/console_files.c)
 target_link_libraries(kvcall PUBLIC kvproto)
 target_link_libraries(kvetcd PUBLIC kvcall kvproto_etcd PRIVATE m)
-target_link_libraries(kvdynamodb PUBLIC kvcall PRIVATE PkgConfig::XXHASH)
+target_link_libraries(kvdynamodb PUBLIC kvcall PRIVATE PkgConfig::ISAL PkgConfig::XXHASH)
 target_link_libraries(kvmemcached PUBLIC kvproto PRIVATE m)
 target_include_directories(kvmachine SYSTEM PUBLIC ${LUA_INCLUDE_DIRS})
 # A copy of Lua that calls back into the machine (machine/script/lua/imports.h).

@@ -6,9 +6,11 @@
 #include "server/config/config.h"
 #include "server/net/auth/access_key.h"
 #include "server/net/auth/token.h"
+#include "server/net/metrics/metrics.h"
 
 #include <isa-l/crc.h>
 #include <string.h>
+#include <strings.h>
 
 #define TARGET_START "DynamoDB_20120810."
 #define DEFAULT_REGION "us-east-1"
@@ -245,7 +247,42 @@ static void end_data(struct kv_exchange *base)
     kv_buf_deinit(&body);
 }
 
+/* ---------------------------------------------------------------- the health check */
+
+static bool is_health_check(const struct kv_http_request *head)
+{
+    return kv_slice_equal(head->method, kv_slice_str("GET")) ||
+           kv_slice_equal(head->method, kv_slice_str("HEAD"));
+}
+
+/* Needs no login, so it gives no reason. A load balancer then avoids a node without a leader. */
+static void answer_health(struct kv_exchange *base, const struct kv_http_request *head)
+{
+    const bool is_healthy = *kv_page_unhealthy(kv_net_thread_status(base->conn->thread)) == '\0';
+    char text[sizeof "unhealthy: " + KV_DYNAMO_SHOWN_BYTES];
+
+    if (base->conn->thread->server->options.config->speaks_dynamodb) {
+        kv_format(text,
+                  sizeof text,
+                  "%s: %.*s",
+                  is_healthy ? "healthy" : "unhealthy",
+                  KV_DYNAMO_SHOW(head->host));
+        kv_exchange_answer_text(base, is_healthy ? 200 : 503, NULL, text);
+    } else {
+        kv_exchange_answer_text(base, 404, NULL, "Not Found");
+    }
+}
+
 /* ---------------------------------------------------------------- the head */
+
+static bool is_gzip(const struct kv_http_request *head)
+{
+    struct kv_slice fields = head->fields, coding;
+
+    return kv_http_take_field(&fields, kv_slice_str("content-encoding"), &coding) &&
+           coding.size == strlen("gzip") &&
+           strncasecmp((const char *)coding.data, "gzip", coding.size) == 0;
+}
 
 static struct kv_slice target_of(const struct kv_http_request *head)
 {
@@ -260,8 +297,9 @@ static struct kv_slice target_of(const struct kv_http_request *head)
 static bool claims(const struct kv_http_request *head)
 {
     return head->path.size == 1 && head->path.data[0] == '/' &&
-           kv_slice_equal(head->method, kv_slice_str("POST")) &&
-           kv_slice_has_prefix(target_of(head), kv_slice_str("DynamoDB"));
+           (is_health_check(head) ||
+            (kv_slice_equal(head->method, kv_slice_str("POST")) &&
+             kv_slice_has_prefix(target_of(head), kv_slice_str("DynamoDB"))));
 }
 
 static const struct kv_call_method *method_of(struct kv_slice target)
@@ -344,6 +382,7 @@ static void begin_call(struct exchange *exchange,
         options.access_key_id = parts.key_id;
     }
     exchange->origin.service = exchange->thread->service;
+    exchange->origin.is_gzip = is_gzip(head);
     memcpy(exchange->origin.region, region.data, region.size);
     exchange->rpc = kv_rpc_open(exchange->base.conn->calls, &options);
     if (!exchange->rpc) {
@@ -357,6 +396,10 @@ static bool begin(struct kv_exchange *base, const struct kv_http_request *head)
     const struct kv_slice target = target_of(head);
     const struct kv_call_method *method = method_of(target);
 
+    if (is_health_check(head)) {
+        answer_health(base, head);
+        return true;
+    }
     exchange->thread = kv_dynamo_thread_of(base->conn->thread);
     if (!exchange->thread) {
         return false;

@@ -1,5 +1,7 @@
+#define _GNU_SOURCE /* strptime */
 #include "server/api/dynamodb/signature.h"
 
+#include "common/format.h"
 #include "server/api/dynamodb/documents/work.h"
 #include "server/net/auth/access_key.h"
 #include "server/net/auth/directory.h"
@@ -12,6 +14,7 @@
 #define ALGORITHM "AWS4-HMAC-SHA256"
 #define SCOPE_END "dynamodb/aws4_request"
 #define TIME_FORM "00000000T000000Z"
+#define TIME_FORMAT "%Y%m%dT%H%M%SZ"
 
 enum { DATE_BYTES = 8, HEX_BYTES = 2 * KV_SHA256_BYTES };
 
@@ -95,6 +98,38 @@ static bool is_time(struct kv_slice text)
     return fits;
 }
 
+/* Returns a date of HTTP in TIME_FORM, in `room`, and any other text as it is. botocore writes the
+ * zone as -0000. */
+static struct kv_slice convert_date(struct kv_slice date, char room[sizeof TIME_FORM])
+{
+    char text[2 * sizeof "Sun, 06 Nov 1994 08:49:37 GMT"];
+    struct tm tm = {0};
+    const char *zone;
+
+    kv_format(text, sizeof text, "%.*s", KV_DYNAMO_SHOW(date));
+    zone = strptime(text, "%a, %d %b %Y %H:%M:%S ", &tm);
+    if (zone &&
+        (strcmp(zone, "GMT") == 0 || strcmp(zone, "-0000") == 0 || strcmp(zone, "+0000") == 0)) {
+        return kv_slice_of(room, strftime(room, sizeof TIME_FORM, TIME_FORMAT, &tm));
+    }
+    return date;
+}
+
+/* Returns the time of X-Amz-Date, or else of Date. Only a signed field counts. */
+static struct kv_slice
+time_of(struct kv_slice fields, struct kv_slice names, char room[sizeof TIME_FORM])
+{
+    struct kv_slice time = kv_slice_str("");
+
+    if (is_signed(names, "x-amz-date")) {
+        (void)kv_http_take_field(&fields, kv_slice_str("x-amz-date"), &time);
+    } else if (is_signed(names, "date") &&
+               kv_http_take_field(&fields, kv_slice_str("date"), &time)) {
+        time = convert_date(time, room);
+    }
+    return time;
+}
+
 /* Returns what the signature lacks, or NULL. */
 static const char *lack_of(const struct kv_dynamo_authorization *parts, struct kv_slice time)
 {
@@ -108,10 +143,12 @@ static const char *lack_of(const struct kv_dynamo_authorization *parts, struct k
         return "a Signature of 64 hexadecimal digits";
     }
     if (!(is_signed(names, "host") || is_signed(names, ":authority")) ||
-        !is_signed(names, "x-amz-date") || !is_signed(names, "x-amz-target")) {
-        return "host, x-amz-date and x-amz-target among its SignedHeaders";
+        !is_signed(names, "x-amz-target")) {
+        return "host and x-amz-target among its SignedHeaders";
     }
-    return is_time(time) ? NULL : "a header X-Amz-Date of the form YYYYMMDDTHHMMSSZ";
+    return is_time(time)
+               ? NULL
+               : "a signed header X-Amz-Date of the form YYYYMMDDTHHMMSSZ, or Date in GMT";
 }
 
 /* ---------------------------------------------------------------- the canonical request */
@@ -202,14 +239,12 @@ int kv_dynamo_signature_open(const struct kv_http_request *head,
                              struct kv_dynamo_signature **ret_signature,
                              struct kv_error *ret_error)
 {
-    struct kv_slice fields = head->fields;
-    struct kv_slice time = kv_slice_str("");
+    char room[sizeof TIME_FORM];
+    const struct kv_slice time = time_of(head->fields, parts->signed_fields, room);
+    const char *lack = lack_of(parts, time);
     struct kv_dynamo_signature *signature;
-    const char *lack;
     int status;
 
-    (void)kv_http_take_field(&fields, kv_slice_str("x-amz-date"), &time);
-    lack = lack_of(parts, time);
     if (lack) {
         return kv_error_set(ret_error, KV_INVALID, "A signed request needs %s", lack);
     }
@@ -264,7 +299,7 @@ static int check_time(const struct kv_dynamo_signature *signature, struct kv_err
             signature->arrived + (time_t)(i ? 60 : -60) * KV_DYNAMO_SKEW_MINUTES_MAX;
         struct tm tm;
 
-        (void)strftime(limits[i], sizeof limits[i], "%Y%m%dT%H%M%SZ", gmtime_r(&limit, &tm));
+        (void)strftime(limits[i], sizeof limits[i], TIME_FORMAT, gmtime_r(&limit, &tm));
     }
     is_old = strcmp(signature->time, limits[0]) < 0;
     if (!is_old && strcmp(signature->time, limits[1]) <= 0) {

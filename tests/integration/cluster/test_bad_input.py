@@ -187,7 +187,7 @@ def talk(port, data, shut=False):
 
 
 @pytest.mark.parametrize("data, word", [
-    (b"GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n", b"HTTP/1.1 404"),
+    (b"GET /a HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n", b"HTTP/1.1 404"),
     (b"*1\r\n$4\r\nPING\r\n", b"-ERR"),
     (b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03" + b"x" * 100, b"\x15\x03\x03\x00\x02\x02\x28"),
     (b"\xff" * 64, b"not a frame"),

@@ -1,6 +1,8 @@
 """The route of DynamoDB's API: heads, bodies, both versions of HTTP, options and metrics."""
 
 import contextlib
+import gzip
+import io
 import json
 import zlib
 
@@ -11,11 +13,12 @@ import dynamo_http2
 from aws_clients import boto
 from dynamo import SIGNATURE, VALIDATION, Dynamo, item
 from http2 import Http2
-from kvcluster import Cluster, kv
+from kvcluster import Cluster, kv, wait_until
 
 pytestmark = [pytest.mark.cluster(nodes=1), pytest.mark.also_without_threads]
 LIMIT = 16 * 2**20
 UNKNOWN = "UnknownOperationException"
+GZIP = {"Content-Encoding": "gzip"}
 
 
 @pytest.fixture
@@ -116,6 +119,68 @@ def test_chunks_and_pipelining(db):
     assert [db.receive().error for _ in range(3)] == [None, UNKNOWN, None]
 
 
+def gzip_with_name(content, name):
+    with gzip.GzipFile(name, "wb", fileobj=(body := io.BytesIO())) as file:
+        file.write(content)
+    return body.getvalue()
+
+
+@pytest.mark.parametrize("size", [1, 1000, 130_000])
+def test_gzip(db, post, r, size):
+    table = db.create()
+    for pack in (gzip.compress, lambda text: gzip.compress(text, 0),
+                 lambda text: gzip_with_name(text, "n" * 3000),
+                 lambda text: b"".join(map(gzip.compress, [text[:9], b"", text[9:-1], text[-1:]])),
+                 bytes):  # 0.11.0 ignores the field
+        one = item(p="p", noise=r.randbytes(size), text="ab" * size)
+        body = pack(json.dumps({"TableName": table.name, "Item": one}).encode())
+        assert post("PutItem", body, {"Content-Encoding": "GZip"}).status == 200
+        assert table.get(p="p") == one
+
+
+def test_a_gzip_member_may_end_anywhere_in_a_step(db):
+    for size, level in [(n, 0) for n in range(1000, 1040)] + [(n, 9) for n in range(32760, 32780)]:
+        body = gzip.compress(b"{".ljust(size), level) + gzip.compress(b"}")
+        assert db.post("ListTables", body, GZIP).status == 200, size
+
+
+def test_broken_gzip_writes_nothing(db):
+    table = db.create()
+    body = gzip.compress(json.dumps({"TableName": table.name, "Item": item(p="p")}).encode())
+    truncated = [body[:size] for size in range(2, len(body))]
+    changed = [body[:at] + bytes([body[at] ^ 1]) + body[at + 1:] for at in (2, 30, -8, -1)]
+    for wrong in *truncated, *changed, body + b"x", body + b"x" * 100:
+        answer = db.post("PutItem", wrong, GZIP)
+        assert answer.error == "SerializationException" and "gzip" in answer.message, wrong
+    for wrong, fields in (gzip.compress(b""), GZIP), (b"", GZIP), (body, {}):
+        assert db.post("PutItem", wrong, fields).error == "SerializationException"
+    assert table.items() == []
+
+
+def test_the_limit_holds_for_the_content_of_gzip(db):
+    spaces = gzip.compress(b" " * 2**20)
+    body = gzip.compress(json.dumps({"Ignored": ["x" * 2**18] * 63}).encode().ljust(LIMIT))
+    assert db.post("ListTables", body, GZIP).status == 200
+    for more in gzip.compress(b" "), spaces * 4096:
+        answer = db.post("ListTables", body + more, GZIP)
+        assert answer.error == VALIDATION and str(LIMIT) in answer.message
+
+
+def health(db):
+    db.send(b"GET / HTTP/1.1\r\nHost: a:1\r\n\r\n")
+    answer = db.receive()
+    return answer.status, answer.raw
+
+
+def test_the_health_check_follows_the_quorum(tmp_path):
+    with Cluster(tmp_path, nodes=3) as three:
+        db = three.leader().connect(Dynamo)
+        wait_until(lambda: health(db) == (200, b"healthy: a:1\n"), "the node is healthy")
+        for follower in three.followers():
+            follower.kill()
+        wait_until(lambda: health(db) == (503, b"unhealthy: a:1\n"), "the node is unhealthy")
+
+
 def test_metrics(node, db):
     count = 'kvd_dynamodb_request_duration_seconds_count{operation="DeleteTable"}'
     errors = 'kvd_dynamodb_errors_total{type="ResourceNotFoundException"}'
@@ -142,3 +207,5 @@ def test_an_sdk_learns_that_the_api_is_off(tmp_path, other):
     with Cluster(tmp_path, nodes=1, options=[f"--protocols=kvd,{other}"]) as alone:
         with pytest.raises(ClientError, match="option protocols lacks .*dynamodb"):
             alone.leader().connect(boto).list_tables()
+        if other == "etcd":
+            assert health(alone.leader().connect(Dynamo))[0] == 404

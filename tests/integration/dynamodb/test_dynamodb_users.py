@@ -1,6 +1,7 @@
 """DynamoDB's API while users are on: access keys, signatures, grants and limits. botocore signs."""
 
 import datetime
+import gzip
 import json
 import re
 import signal
@@ -132,6 +133,39 @@ def test_wrong_keys(node):
     for wrong in *changed, key_id[:-1], key_id + "A", key_id.lower(), "dummy":
         node.connect(Signed, (wrong, secret)).refuses(UNRECOGNIZED, "ListTables", "access-key")
     node.connect(Signed, (key_id, new_user(node)[1][1])).refuses(INVALID, "ListTables")
+
+
+def dated(db, form, skew_minutes=0):
+    """Returns a request whose time is in the field Date."""
+    moment = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(minutes=skew_minutes)
+    fields = {"X-Amz-Target": "DynamoDB_20120810.ListTables", "Date": moment.strftime(form)}
+    request = AWSRequest("POST", url(db.port), data=b"{}", headers=fields)
+    with (mock.patch("botocore.auth.SIGV4_TIMESTAMP", f"{moment:%Y%m%dT%H%M%SZ}"),
+          mock.patch.object(db.auth, "_set_necessary_date_headers")):
+        db.auth.add_auth(request)
+    return Dynamo.encode(db, "", b"{}", {**request.headers, "X-Amz-Date": None})
+
+
+def test_a_signature_with_date(root):
+    for form in "%a, %d %b %Y %T GMT", "%a, %d %b %Y %T -0000", "%Y%m%dT%H%M%SZ":
+        assert answer_to(root, dated(root, form)).status == 200
+        assert "Signature expired" in answer_to(root, dated(root, form, -16)).message
+        assert answer_to(root, dated(root, form).replace(b"=date;", b"=")).error == INCOMPLETE
+    for form in "%a, %d %b %Y %T +0100", "%a, %d %b %y %T GMT", "%a, %d %b", "today" * 99:
+        assert answer_to(root, dated(root, form)).error == INCOMPLETE
+
+
+def test_the_signature_is_of_the_compressed_bytes(root):
+    body, fields = gzip.compress(b"{}", mtime=1), {"Content-Encoding": "gzip"}
+    request = root.encode("ListTables", body, fields)
+    assert answer_to(root, request).status == 200
+    assert answer_to(root, request.replace(body, gzip.compress(b"{}", mtime=2))).error == INVALID
+
+
+def test_the_health_check_needs_no_signature(node):
+    db = node.connect(Dynamo)
+    assert answer_to(db, b"GET / HTTP/1.1\r\nHost: a\r\n\r\n").status == 200
+    assert db.post("DescribeLimits", {}, UNSIGNED).error == MISSING
 
 
 ENDS = {

@@ -542,7 +542,8 @@ static struct server *server_of(const struct client *client)
         server->node = &client->sim->nodes[client->node];
         server->incarnation = server->node->incarnation;
         server->skew_ms = (uint64_t)pick(client, SKEW_MS);
-        server->origin = (struct kv_dynamo_origin){kv_dynamo_service_open(&options), "local"};
+        server->origin = (struct kv_dynamo_origin){.service = kv_dynamo_service_open(&options),
+                                                   .region = "local"};
         KV_ASSERT(server->origin.service);
     }
     return server;

@@ -30,6 +30,7 @@ struct kv_dynamo_service_options {
 struct kv_dynamo_origin {
     struct kv_dynamo_service *service;
     char region[KV_DYNAMO_REGION_BYTES]; /* for ARNs; of the characters [a-zA-Z0-9_.-] */
+    bool is_gzip;                        /* the body is compressed */
 };
 
 /* Their names are Amazon's: "GetItem". */

@@ -5,6 +5,7 @@
 #include "common/budget.h"
 #include "common/fiber.h"
 #include "common/math/min_max.h"
+#include "server/api/dynamodb/documents/gzip.h"
 #include "server/api/dynamodb/operations/jobs.h"
 #include "server/machine/state/retention.h"
 
@@ -257,6 +258,9 @@ static void run(void *arg)
     char table_name[KV_DYNAMO_NAME_BYTES_MAX + 1];
 
     kv_dynamo_proceed();
+    if (task->is_gzip) {
+        task->body = kv_dynamo_gunzip(&task->work, task->body);
+    }
     task->request = kv_dynamo_json_parse(&task->work, task->body);
     run_operation(task);
     if (!kv_dynamo_ok(&task->work)) {
@@ -388,6 +392,7 @@ void kv_dynamo_task_begin(struct kv_net_call *call,
     task->id = kv_dynamo_random(task);
     task->has_written = task->has_responded = false;
     kv_dynamo_start_over(task, &task->work.arena);
+    task->is_gzip = origin->is_gzip;
     task->body = kv_dynamo_copy(&task->work, body);
     kv_dynamo_task_wake(call);
 }

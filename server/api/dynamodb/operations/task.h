@@ -54,6 +54,7 @@ struct kv_dynamo_task {
     void (*operation)(struct kv_dynamo_task *task);
     struct kv_fiber *fiber;
     struct kv_slice body;
+    bool is_gzip;
     struct kv_buf response, text;
     uint64_t slice_end_ns;
     enum { KV_DYNAMO_SUBMIT, KV_DYNAMO_SLEEP, KV_DYNAMO_RESPOND } wish; /* of the paused fiber */
