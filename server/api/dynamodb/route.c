@@ -13,6 +13,7 @@
 #include <strings.h>
 
 #define TARGET_START "DynamoDB_20120810."
+#define STREAMS_TARGET_START "DynamoDBStreams_20120810."
 #define DEFAULT_REGION "us-east-1"
 
 enum {
@@ -293,7 +294,7 @@ static struct kv_slice target_of(const struct kv_http_request *head)
     return target;
 }
 
-/* Also claims Streams and the API's version of 2011, to refuse them by name. */
+/* Also claims the API's version of 2011, to refuse it by name. */
 static bool claims(const struct kv_http_request *head)
 {
     return head->path.size == 1 && head->path.data[0] == '/' &&
@@ -304,18 +305,20 @@ static bool claims(const struct kv_http_request *head)
 
 static const struct kv_call_method *method_of(struct kv_slice target)
 {
+    enum { FIRST_OF_STREAMS = KV_DYNAMO_METHOD_COUNT - KV_DYNAMO_STREAM_METHOD_COUNT };
+    const bool is_of_streams = kv_slice_has_prefix(target, kv_slice_str(STREAMS_TARGET_START));
+    const struct kv_slice start = kv_slice_str(is_of_streams ? STREAMS_TARGET_START : TARGET_START);
     struct kv_slice name;
 
-    if (target.size <= strlen(TARGET_START) ||
-        !kv_slice_has_prefix(target, kv_slice_str(TARGET_START))) {
+    if (target.size <= start.size || !kv_slice_has_prefix(target, start)) {
         return NULL;
     }
-    name = kv_slice_after(target, strlen(TARGET_START));
+    name = kv_slice_after(target, start.size);
     for (size_t i = 0; i < KV_DYNAMO_METHOD_COUNT; i++) {
         const char *known = kv_dynamo_methods[i].name;
 
         if (known[0] == (char)name.data[0] && kv_slice_equal(name, kv_slice_str(known))) {
-            return &kv_dynamo_methods[i];
+            return (i >= FIRST_OF_STREAMS) == is_of_streams ? &kv_dynamo_methods[i] : NULL;
         }
     }
     return NULL;
@@ -328,7 +331,7 @@ static void refuse_operation(struct exchange *exchange, struct kv_slice target)
         const char *feature;
     } missing[] = {
         {"_20111205", "the API version 2011-12-05"},
-        {"Stream", "Streams; kvctl watch shows the changes of a table"},
+        {"Kinesis", "Kinesis; give the table a StreamSpecification"},
         {"Execute", "PartiQL"},
         {"Backup", "backups of a table; kvctl saves the whole cluster"},
         {"Restore", "backups of a table; kvctl saves the whole cluster"},

@@ -52,7 +52,9 @@ def test_each_answer_has_amazons_fields(db, post):
 
 
 @pytest.mark.parametrize("target, feature", {
-    "DynamoDBStreams_20120810.GetRecords": "Streams",
+    "DynamoDBStreams_20120810.GetItem": "this operation",
+    "DynamoDB_20120810.GetRecords": "this operation",
+    "DynamoDB_20120810.EnableKinesisStreamingDestination": "Kinesis",
     "DynamoDB_20111205.GetItem": "the API version",
     "DynamoDB_20120810.BatchExecuteStatement": "PartiQL",
     "DynamoDB_20120810.CreateBackup": "backups",

@@ -41,7 +41,7 @@ def environment(endpoint, keys=DUMMY_KEYS):
             "AWS_SHARED_CREDENTIALS_FILE": os.devnull, "BOTO_CONFIG": os.devnull}
 
 
-def boto(endpoint, keys=DUMMY_KEYS, resource=False, verify=None, **config):
+def boto(endpoint, keys=DUMMY_KEYS, resource=False, verify=None, service="dynamodb", **config):
     """Returns a client of boto3, or a resource. config: for botocore's Config."""
     from unittest import mock  # these are slow to import
 
@@ -55,7 +55,7 @@ def boto(endpoint, keys=DUMMY_KEYS, resource=False, verify=None, **config):
         session = boto3.Session(*keys)
         session.events.register("before-send", check_host)
         make = session.resource if resource else session.client
-        return make("dynamodb", endpoint_url=url(endpoint), verify=verify, config=Config(**config))
+        return make(service, endpoint_url=url(endpoint), verify=verify, config=Config(**config))
 
 
 def run(endpoint, *command, keys=DUMMY_KEYS):
@@ -64,9 +64,9 @@ def run(endpoint, *command, keys=DUMMY_KEYS):
                           stdin=subprocess.DEVNULL, capture_output=True, timeout=4 * PATIENCE_S)
 
 
-def awscli(endpoint, *words, keys=DUMMY_KEYS):
-    """Runs Debian's `aws dynamodb WORDS`. Returns the CompletedProcess."""
-    return run(endpoint, "/usr/bin/aws", "dynamodb", *words, "--endpoint-url", url(endpoint),
+def awscli(endpoint, *words, keys=DUMMY_KEYS, service="dynamodb"):
+    """Runs Debian's `aws SERVICE WORDS`. Returns the CompletedProcess."""
+    return run(endpoint, "/usr/bin/aws", service, *words, "--endpoint-url", url(endpoint),
                keys=keys)
 
 

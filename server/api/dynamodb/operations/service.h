@@ -10,7 +10,11 @@
 #include "server/api/dynamodb/documents/work.h"
 #include "server/net/calls/call.h"
 
-enum { KV_DYNAMO_METHOD_COUNT = 23, KV_DYNAMO_REGION_BYTES = 64 };
+enum {
+    KV_DYNAMO_METHOD_COUNT = 27,
+    KV_DYNAMO_STREAM_METHOD_COUNT = 4, /* the last ones are those of DynamoDB Streams */
+    KV_DYNAMO_REGION_BYTES = 64
+};
 
 /* What the calls of one thread share: definitions, queues of writers, and stacks. */
 struct kv_dynamo_service;

@@ -139,7 +139,14 @@ void kv_dynamo_tasks_trim(struct kv_dynamo_service *service);
     X(ListTagsOfResource, list_tags)               \
     X(DescribeContinuousBackups, describe_backups) \
     X(UpdateContinuousBackups, update_backups)     \
-    X(DescribeLimits, describe_limits)
+    X(DescribeLimits, describe_limits)             \
+    KV_DYNAMO_STREAM_OPERATIONS(X)
+/* These have another target, and come last. */
+#define KV_DYNAMO_STREAM_OPERATIONS(X) \
+    X(ListStreams, list_streams)       \
+    X(DescribeStream, describe_stream) \
+    X(GetShardIterator, get_iterator)  \
+    X(GetRecords, get_records)
 
 #define KV_DYNAMO_DECLARE(name, function) void kv_dynamo_##function(struct kv_dynamo_task *task);
 KV_DYNAMO_OPERATIONS(KV_DYNAMO_DECLARE)

@@ -272,6 +272,32 @@ void kv_dynamo_write_delete(struct kv_dynamo_task *task)
 
 /* ---------------------------------------------------------------- batches */
 
+/* Repeats the requests that follow those of the committed actions. */
+static void write_unprocessed(const struct kv_dynamo_write *write, struct kv_dynamo_list tables)
+{
+    struct kv_dynamo_task *task = write->task;
+    size_t n_done = write->count;
+
+    kv_json_begin_object(&task->out, "UnprocessedItems");
+    for (size_t i = 0; write->n_left > 0 && i < tables.count; i++) {
+        const struct kv_dynamo_list list =
+            kv_dynamo_array(&task->work, &tables.at[i], KV_DYNAMO_ANY);
+
+        if (n_done >= list.count) {
+            n_done -= list.count;
+            continue;
+        }
+        kv_json_put_name(&task->out, tables.at[i].name);
+        kv_json_begin_array(&task->out, NULL);
+        for (size_t j = n_done; j < list.count; j++) {
+            kv_dynamo_put_stored(task, NULL, list.at[j].text);
+        }
+        kv_json_end_array(&task->out);
+        n_done = 0;
+    }
+    kv_json_end_object(&task->out);
+}
+
 void kv_dynamo_write_batch(struct kv_dynamo_task *task)
 {
     static const char *const names[] = {"PutRequest", "DeleteRequest", NULL};
@@ -306,7 +332,7 @@ void kv_dynamo_write_batch(struct kv_dynamo_task *task)
         }
     }
     if (kv_dynamo_commit(&write)) {
-        kv_json_put_raw(&task->out, "UnprocessedItems", kv_slice_str("{}"));
+        write_unprocessed(&write, tables);
         write_collections(&write);
         kv_dynamo_capacities_write(task, NULL);
     }

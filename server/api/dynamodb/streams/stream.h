@@ -54,5 +54,10 @@ struct kv_dynamo_change {
 void kv_dynamo_txn_record(struct kv_dynamo_txn *txn,
                           const struct kv_dynamo_table *table,
                           const struct kv_dynamo_change *change);
+/* Writes an entry to the response, as a Record. False without an error: it is not a valid one. */
+bool kv_dynamo_put_record(struct kv_dynamo_task *task,
+                          const struct kv_dynamo_stream *stream,
+                          struct kv_dynamo_id id,
+                          const struct kv_dynamo_row *entry);
 
 #endif
