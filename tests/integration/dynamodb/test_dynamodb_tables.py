@@ -11,7 +11,6 @@ from dynamo_cases import (NOT_FOUND, SERIALIZATION, arn, delete_table, drop_inde
 
 PLAIN = {"BillingMode": "PAY_PER_REQUEST", "KeySchema": schema("pk", "sk"),
          "AttributeDefinitions": definitions(pk="S", sk="S")}
-STREAM = {"StreamSpecification": {"StreamEnabled": True, "StreamViewType": "KEYS_ONLY"}}
 ON_A_TABLE = {
     "DescribeTable": {}, "DeleteTable": {}, "UpdateTable": {"BillingMode": "PAY_PER_REQUEST"},
     "GetItem": {"Key": item(p="a")}, "PutItem": {"Item": item(p="a")},
@@ -145,7 +144,6 @@ def test_members_that_ask_for_nothing_are_ignored(db):
     ("by-pk", {"LocalSecondaryIndexes": [index("by-pk", "pk")]}),
     ("by-sk", {"LocalSecondaryIndexes": [index("by-sk", "pk", "sk")], "KeySchema": schema("pk")}),
     ("50", {"Tags": tags(**{f"k{i}": "" for i in range(51)})}),
-    ("Stream", STREAM),
     ("ResourcePolicy", {"ResourcePolicy": "{}"}),
     ("VectorIndexes", {"VectorIndexes": [{"IndexName": "near"}]}),
     ("GlobalTableSourceArn", {"GlobalTableSourceArn": arn("source")}))
@@ -169,7 +167,6 @@ def test_definitions_of_a_wrong_shape(db, unchanged, naming, wrong):
     ("type", new_index("other", s="S")),
     ("fresh", {**new_index("other", fresh="S"), "AttributeDefinitions": None}),
     ("GlobalSecondaryIndexUpdates", {"GlobalSecondaryIndexUpdates": [{}]}),
-    ("Stream", STREAM),
     ("ReplicaUpdates", {"ReplicaUpdates": [{"Create": {"RegionName": "eu-west-1"}}]}),
     ("VectorIndexUpdates", {"VectorIndexUpdates": [{"Delete": {"IndexName": "near"}}]}))
 def test_wrong_updates(table, unchanged, naming, wrong):

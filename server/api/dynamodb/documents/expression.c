@@ -5,6 +5,9 @@
 
 #include <string.h>
 
+/* With dynamodb-strict: of one placeholder, and of all with their names and values. */
+enum { PLACEHOLDER_BYTES_MAX = 255, PLACEHOLDERS_BYTES_MAX = 2 * 1024 * 1024 };
+
 enum role { KEY, CONDITION, UPDATE, PROJECTION, ROLE_COUNT };
 
 static const struct parameter {
@@ -74,8 +77,8 @@ static struct kv_dynamo_placeholders read_placeholders(const struct compiler *co
     return (struct kv_dynamo_placeholders){parameter, map, is_used};
 }
 
-static void check_used(const struct compiler *compiler,
-                       const struct kv_dynamo_placeholders *placeholders)
+static void check_placeholders(const struct compiler *compiler,
+                               const struct kv_dynamo_placeholders *placeholders)
 {
     const struct kv_dynamo_value *map = placeholders->map;
 
@@ -89,6 +92,13 @@ static void check_used(const struct compiler *compiler,
             kv_dynamo_refuse(compiler->work,
                              "Value provided in %s unused in expressions: keys: {%.*s}",
                              placeholders->parameter,
+                             KV_DYNAMO_SHOW(map->elements[i].name));
+        } else if (compiler->work->is_strict &&
+                   map->elements[i].name.size > PLACEHOLDER_BYTES_MAX) {
+            kv_dynamo_refuse(compiler->work,
+                             "A key of %s has more than %d bytes: %.*s",
+                             placeholders->parameter,
+                             PLACEHOLDER_BYTES_MAX,
                              KV_DYNAMO_SHOW(map->elements[i].name));
         }
     }
@@ -179,7 +189,8 @@ static bool read_key_terms(struct kv_dynamo_work *work,
 
 /* ---------------------------------------------------------------- parameters */
 
-static enum kv_dynamo_op read_joiner(struct compiler *compiler)
+static enum kv_dynamo_op read_joiner(struct compiler *compiler,
+                                     const struct kv_dynamo_json *conditions)
 {
     static const char parameter[] = "ConditionalOperator";
     static const char *const words[] = {"AND", "OR", NULL};
@@ -187,6 +198,12 @@ static enum kv_dynamo_op read_joiner(struct compiler *compiler)
 
     if (json) {
         compiler->legacy = parameter;
+    }
+    if (json && compiler->work->is_strict &&
+        kv_dynamo_object(compiler->work, conditions).count < 2) {
+        kv_dynamo_refuse(compiler->work,
+                         "ConditionalOperator needs two or more conditions in Expected, "
+                         "QueryFilter or ScanFilter");
     }
     return kv_dynamo_word(compiler->work, json, words) == 0 ? KV_DYNAMO_OP_AND : KV_DYNAMO_OP_OR;
 }
@@ -205,7 +222,7 @@ static const struct kv_dynamo_program *compile_parameter(struct compiler *compil
         kv_dynamo_find(compiler->request, parameter->expression);
     const struct kv_dynamo_json *legacy = kv_dynamo_find(compiler->request, parameter->legacy);
     const enum kv_dynamo_op joiner =
-        parameter->role == CONDITION ? read_joiner(compiler) : KV_DYNAMO_OP_AND;
+        parameter->role == CONDITION ? read_joiner(compiler, legacy) : KV_DYNAMO_OP_AND;
     struct kv_dynamo_builder builder = {.work = work, .program.kind = kinds[parameter->role]};
 
     if (expression) {
@@ -257,8 +274,14 @@ bool kv_dynamo_compile(struct kv_dynamo_work *work,
     if (takes & KV_DYNAMO_TAKES_QUERY) {
         read_key_terms(work, programs[KEY], &expressions);
     }
-    check_used(&compiler, &compiler.names);
-    check_used(&compiler, &compiler.values);
+    check_placeholders(&compiler, &compiler.names);
+    check_placeholders(&compiler, &compiler.values);
+    if (work->is_strict &&
+        kv_dynamo_item_bytes(compiler.names.map) + kv_dynamo_item_bytes(compiler.values.map) >
+            PLACEHOLDERS_BYTES_MAX) {
+        kv_dynamo_refuse(
+            work, "ExpressionAttributeNames and ExpressionAttributeValues exceed 2 MB together");
+    }
     expressions.condition = programs[CONDITION];
     expressions.update = programs[UPDATE];
     expressions.projection = programs[PROJECTION];

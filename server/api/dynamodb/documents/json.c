@@ -255,6 +255,20 @@ struct kv_slice kv_dynamo_string(struct kv_dynamo_work *work,
     return json->text;
 }
 
+struct kv_slice kv_dynamo_characters(struct kv_dynamo_work *work,
+                                     const struct kv_dynamo_json *json,
+                                     struct kv_dynamo_bounds bounds)
+{
+    const struct kv_slice text = kv_dynamo_string(work, json, KV_DYNAMO_ANY);
+    int64_t count = 0;
+
+    for (size_t i = 0; i < text.size && count <= bounds.max; i++) {
+        count += (text.data[i] & 0xc0) != 0x80;
+    }
+    return json && check_bounds(work, json->name, "length", count, bounds) ? text
+                                                                           : (struct kv_slice){0};
+}
+
 int64_t kv_dynamo_integer(struct kv_dynamo_work *work,
                           const struct kv_dynamo_json *json,
                           struct kv_dynamo_bounds bounds)

@@ -44,6 +44,10 @@ struct kv_dynamo_list kv_dynamo_array(struct kv_dynamo_work *work,
 struct kv_slice kv_dynamo_string(struct kv_dynamo_work *work,
                                  const struct kv_dynamo_json *json,
                                  struct kv_dynamo_bounds bounds);
+/* The same with bounds in characters. */
+struct kv_slice kv_dynamo_characters(struct kv_dynamo_work *work,
+                                     const struct kv_dynamo_json *json,
+                                     struct kv_dynamo_bounds bounds);
 int64_t kv_dynamo_integer(struct kv_dynamo_work *work,
                           const struct kv_dynamo_json *json,
                           struct kv_dynamo_bounds bounds);

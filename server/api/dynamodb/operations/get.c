@@ -176,6 +176,13 @@ read_batch(struct kv_dynamo_task *task, struct kv_dynamo_list tables, struct kv_
         }
         get.member = &tables.at[i];
         get.use = kv_dynamo_use_member(task, get.member);
+        for (size_t j = 0; work->is_strict && j < count; j++) {
+            if (gets[j].use == get.use) {
+                kv_dynamo_refuse(work,
+                                 "RequestItems names the table %.*s twice",
+                                 KV_DYNAMO_SHOW(get.member->name));
+            }
+        }
         for (size_t j = 0; j < keys.count && kv_dynamo_ok(work); j++) {
             gets[count] = get;
             read_key(work, gets, count++, &keys.at[j]);

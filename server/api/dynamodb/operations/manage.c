@@ -190,6 +190,9 @@ void kv_dynamo_update_table(struct kv_dynamo_task *task)
     }
     facts = gather_facts(task, table);
     has_job = kv_dynamo_table_update(&task->work, table, task->request);
+    if (table->is_on_demand && !use->table->is_on_demand) {
+        table->on_demand_ms = (int64_t)kv_dynamo_unix_ms(task);
+    }
     if (table->stream.is_open && !use->table->stream.is_open) {
         kv_dynamo_txn_open_stream(&txn, table);
     } else if (!table->stream.is_open && use->table->stream.is_open) {
@@ -352,7 +355,12 @@ void kv_dynamo_tag(struct kv_dynamo_task *task)
     struct kv_dynamo_table *table = begin_change(task, open_resource(task));
 
     if (table) {
-        kv_dynamo_add_tags(&task->work, table, kv_dynamo_need(&task->work, task->request, "Tags"));
+        const struct kv_dynamo_json *tags = kv_dynamo_need(&task->work, task->request, "Tags");
+
+        if (task->work.is_strict) {
+            kv_dynamo_array(&task->work, tags, KV_DYNAMO_FROM_TO(1, KV_DYNAMO_TAGS_MAX));
+        }
+        kv_dynamo_add_tags(&task->work, table, tags);
         commit(task, table);
     }
 }

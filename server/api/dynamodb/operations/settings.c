@@ -34,6 +34,12 @@ void kv_dynamo_read_throughput(struct kv_dynamo_work *work,
                     units,
                     KV_DYNAMO_FROM_TO(kind == KV_DYNAMO_ON_DEMAND ? -1 : 1, INT64_MAX));
             }
+            if (work->is_strict && units && throughput->units[kind][i] == 0) {
+                kv_dynamo_refuse(work, "%s must be at least 1, or -1 to remove it", names[1 + i]);
+            }
+        }
+        if (work->is_strict && kind == KV_DYNAMO_WARM && object.is_present && object.count == 0) {
+            kv_dynamo_refuse(work, "%s needs %s, %s or both", names[0], names[1], names[2]);
         }
     }
 }
@@ -43,7 +49,13 @@ static void check_billing_of(struct kv_dynamo_work *work,
                              struct kv_slice name,
                              const struct kv_dynamo_throughput *throughput)
 {
-    if (table->is_on_demand != (throughput->units[KV_DYNAMO_PROVISIONED][0] == 0)) {
+    const int64_t *maxima = throughput->units[KV_DYNAMO_ON_DEMAND];
+
+    if (work->is_strict && !table->is_on_demand && (maxima[0] != 0 || maxima[1] != 0)) {
+        kv_dynamo_refuse(work,
+                         "%.*s cannot have OnDemandThroughput when BillingMode is PROVISIONED",
+                         KV_DYNAMO_SHOW(name));
+    } else if (table->is_on_demand != (throughput->units[KV_DYNAMO_PROVISIONED][0] == 0)) {
         kv_dynamo_refuse(work,
                          "%.*s %s ProvisionedThroughput when BillingMode is %s",
                          KV_DYNAMO_SHOW(name),
@@ -64,9 +76,15 @@ void kv_dynamo_check_billing(struct kv_dynamo_work *work, const struct kv_dynamo
     }
 }
 
-static void unprovision(struct kv_dynamo_throughput *throughput)
+/* Clears the throughput of the billing mode that the table does not have. */
+static void clear_other_mode(struct kv_dynamo_table *table)
 {
-    throughput->units[KV_DYNAMO_PROVISIONED][0] = throughput->units[KV_DYNAMO_PROVISIONED][1] = 0;
+    const size_t kind = table->is_on_demand ? KV_DYNAMO_PROVISIONED : KV_DYNAMO_ON_DEMAND;
+
+    memset(table->throughput.units[kind], 0, sizeof table->throughput.units[kind]);
+    for (size_t i = 0; i < table->n_indexes; i++) {
+        memset(table->indexes[i].throughput.units[kind], 0, sizeof table->throughput.units[kind]);
+    }
 }
 
 /* ---------------------------------------------------------------- encryption and recovery */
@@ -150,35 +168,44 @@ void kv_dynamo_read_settings(struct kv_dynamo_work *work,
     if (encryption && kv_dynamo_ok(work)) {
         read_encryption(work, table, encryption);
     }
-    if (table->is_on_demand) {
-        unprovision(&table->throughput);
-        for (size_t i = 0; i < table->n_indexes; i++) {
-            unprovision(&table->indexes[i].throughput);
-        }
-    }
+    clear_other_mode(table);
     kv_dynamo_read_throughput(work, request, &table->throughput);
 }
 
 /* ---------------------------------------------------------------- tags */
 
+/* Takes each character beyond ASCII for a letter. */
+static bool has_tag_characters(struct kv_slice text)
+{
+    for (size_t i = 0; i < text.size; i++) {
+        const uint8_t c = text.data[i];
+
+        if (c < ' ' || strchr("!\"#$%&'()*,;<>?[\\]^`{|}~\x7f", c)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void check_tag(struct kv_dynamo_work *work, const struct kv_dynamo_tag *tag)
+{
+    if (kv_slice_has_prefix(tag->key, kv_slice_str("aws:"))) {
+        kv_dynamo_refuse(
+            work, "The tag %.*s has the reserved prefix aws:", KV_DYNAMO_SHOW(tag->key));
+    } else if (!has_tag_characters(tag->key) || !has_tag_characters(tag->value)) {
+        kv_dynamo_refuse(work,
+                         "The Key and Value of the tag %.*s can have only letters, digits, spaces "
+                         "and + - = . _ : / @",
+                         KV_DYNAMO_SHOW(tag->key));
+    }
+}
+
 static struct kv_slice
 read_tag_text(struct kv_dynamo_work *work, const struct kv_dynamo_json *json, bool is_key)
 {
     const int64_t most = is_key ? TAG_KEY_CHARACTERS_MAX : TAG_VALUE_CHARACTERS_MAX;
-    const struct kv_slice text = kv_dynamo_string(work, json, KV_DYNAMO_FROM_TO(is_key, 4 * most));
-    int64_t n_characters = 0;
 
-    for (size_t i = 0; i < text.size; i++) {
-        n_characters += (text.data[i] & 0xc0) != 0x80;
-    }
-    if (n_characters > most) {
-        kv_dynamo_refuse(work,
-                         "The %s of a tag has at most %d characters: %.*s",
-                         is_key ? "Key" : "Value",
-                         (int)most,
-                         KV_DYNAMO_SHOW(text));
-    }
-    return text;
+    return kv_dynamo_characters(work, json, KV_DYNAMO_FROM_TO(is_key, most));
 }
 
 /* Returns n_tags for a new key. */
@@ -211,6 +238,9 @@ void kv_dynamo_add_tags(struct kv_dynamo_work *work,
         table->tags[place] = (struct kv_dynamo_tag){
             key, read_tag_text(work, kv_dynamo_need(work, object, "Value"), false)};
         table->n_tags += place == table->n_tags;
+        if (work->is_strict) {
+            check_tag(work, &table->tags[place]);
+        }
     }
 }
 

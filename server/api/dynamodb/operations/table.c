@@ -231,7 +231,14 @@ static void read_projection(struct kv_dynamo_work *work,
     index->included = kv_dynamo_array(
         work, kv_dynamo_find(object, "NonKeyAttributes"), KV_DYNAMO_FROM_TO(1, INCLUDED_MAX));
     for (size_t i = 0; i < index->included.count; i++) {
-        kv_dynamo_string(work, &index->included.at[i], ATTRIBUTE_NAME);
+        const struct kv_slice name = kv_dynamo_string(work, &index->included.at[i], ATTRIBUTE_NAME);
+
+        for (size_t j = 0; work->is_strict && j < i; j++) {
+            if (kv_slice_equal(index->included.at[j].text, name)) {
+                kv_dynamo_refuse(
+                    work, "Duplicate element in NonKeyAttributes: %.*s", KV_DYNAMO_SHOW(name));
+            }
+        }
     }
     if (index->included.is_present != (index->projection == KV_DYNAMO_INCLUDE)) {
         kv_dynamo_refuse(work,
@@ -329,9 +336,32 @@ static struct kv_dynamo_index *need_global_index(struct kv_dynamo_work *work,
     return &table->indexes[index - table->indexes];
 }
 
+/* Checks that a request defines all key attributes of its new index, also the known ones. */
+static void check_defined(struct kv_dynamo_work *work,
+                          struct kv_dynamo_list request,
+                          const struct kv_dynamo_schema *schema)
+{
+    const struct kv_dynamo_list list =
+        kv_dynamo_array(work, kv_dynamo_find(request, "AttributeDefinitions"), KV_DYNAMO_ANY);
+    size_t n_defined = 0;
+
+    for (size_t i = 0; i < list.count; i++) {
+        const struct kv_dynamo_json *name =
+            kv_dynamo_find(kv_dynamo_object(work, &list.at[i]), "AttributeName");
+
+        n_defined += name && kv_dynamo_is_key(schema, name->text);
+    }
+    if (n_defined < schema->count) {
+        kv_dynamo_refuse(work,
+                         "AttributeDefinitions must have each key attribute of a new index, even "
+                         "one that the table already defines");
+    }
+}
+
 /* Returns whether it has set a job. */
 static bool update_index(struct kv_dynamo_work *work,
                          struct kv_dynamo_table *table,
+                         struct kv_dynamo_list request,
                          struct kv_dynamo_list action)
 {
     const struct kv_dynamo_list create = kv_dynamo_object(work, kv_dynamo_find(action, "Create"));
@@ -351,6 +381,13 @@ static bool update_index(struct kv_dynamo_work *work,
     } else if (index) {
         table->job = create.is_present ? KV_DYNAMO_FILL_INDEX : KV_DYNAMO_DROP_INDEX;
         table->job_index = index->number;
+    }
+    if (work->is_strict && !update.is_present && kv_dynamo_find(request, "ProvisionedThroughput")) {
+        kv_dynamo_refuse(work,
+                         "UpdateTable cannot change the table's ProvisionedThroughput and create "
+                         "or delete an index at once");
+    } else if (work->is_strict && index && create.is_present) {
+        check_defined(work, request, &index->schema);
     }
     return !update.is_present;
 }
@@ -398,16 +435,21 @@ struct kv_dynamo_table *kv_dynamo_table_new(struct kv_dynamo_work *work,
 struct kv_dynamo_table *kv_dynamo_table_read(struct kv_dynamo_work *work, struct kv_slice text)
 {
     const struct kv_dynamo_list object = kv_dynamo_json_parse(work, text);
+    const bool is_strict = work->is_strict;
     struct kv_dynamo_table *table;
 
     kv_dynamo_integer(
         work, kv_dynamo_need(work, object, "Format"), KV_DYNAMO_FROM_TO(1, KV_DYNAMO_FORMAT));
+    work->is_strict = false; /* a node without the option may have stored it */
     table = read_table(work, object, true);
+    work->is_strict = is_strict;
     if (table) {
         table->id = kv_dynamo_string(
             work, kv_dynamo_need(work, object, "TableId"), KV_DYNAMO_FROM_TO(1, ID_BYTES_MAX));
         table->created_ms =
             kv_dynamo_integer(work, kv_dynamo_find(object, "CreatedMs"), KV_DYNAMO_ANY);
+        table->on_demand_ms =
+            kv_dynamo_integer(work, kv_dynamo_find(object, "OnDemandMs"), KV_DYNAMO_ANY);
         table->ttl_attribute =
             kv_dynamo_string(work, kv_dynamo_find(object, "TimeToLive"), ATTRIBUTE_NAME);
         table->recovery_days = kv_dynamo_read_recovery(
@@ -435,12 +477,13 @@ bool kv_dynamo_table_update(struct kv_dynamo_work *work,
         kv_dynamo_array(work,
                         kv_dynamo_find(request, "GlobalSecondaryIndexUpdates"),
                         KV_DYNAMO_FROM_TO(0, KV_DYNAMO_INDEXES_MAX));
+    const struct kv_dynamo_throughput before = table->throughput;
     size_t n_changes = actions.count, n_jobs = 0;
 
     kv_dynamo_read_settings(work, table, request);
     add_attributes(work, table, kv_dynamo_find(request, "AttributeDefinitions"));
     for (size_t i = 0; i < actions.count; i++) {
-        n_jobs += update_index(work, table, kv_dynamo_object(work, &actions.at[i]));
+        n_jobs += update_index(work, table, request, kv_dynamo_object(work, &actions.at[i]));
     }
     if (kv_dynamo_specification_update(work, &table->stream, table->name, request) &&
         table->ttl_attribute.size > 0) {
@@ -458,6 +501,12 @@ bool kv_dynamo_table_update(struct kv_dynamo_work *work,
         kv_dynamo_refuse(work,
                          "UpdateTable needs a change, such as ProvisionedThroughput, BillingMode "
                          "or GlobalSecondaryIndexUpdates");
+    } else if (work->is_strict && n_changes == 1 &&
+               kv_dynamo_find(request, "ProvisionedThroughput") &&
+               memcmp(&before, &table->throughput, sizeof before) == 0) {
+        kv_dynamo_refuse(work,
+                         "The provisioned throughput for the table will not change: "
+                         "ProvisionedThroughput equals the current one");
     } else if (n_jobs > 1) {
         kv_dynamo_fail(work,
                        KV_DYNAMO_LIMIT,

@@ -41,7 +41,7 @@ static inline bool kv_dynamo_is_composite(const struct kv_dynamo_schema *schema)
 /* Is shown, and never enforced. */
 enum { KV_DYNAMO_PROVISIONED, KV_DYNAMO_ON_DEMAND, KV_DYNAMO_WARM, KV_DYNAMO_THROUGHPUT_KINDS };
 struct kv_dynamo_throughput {
-    int64_t units[KV_DYNAMO_THROUGHPUT_KINDS][2]; /* of reads and writes; 0: not set */
+    int64_t units[KV_DYNAMO_THROUGHPUT_KINDS][2]; /* of reads and writes; 0: not set; -1: removed */
 };
 
 enum kv_dynamo_projection { KV_DYNAMO_ALL, KV_DYNAMO_KEYS_ONLY, KV_DYNAMO_INCLUDE };
@@ -75,6 +75,7 @@ struct kv_dynamo_table {
     int64_t revision;
     struct kv_slice name, id;
     int64_t created_ms;
+    int64_t on_demand_ms; /* of the last update to PAY_PER_REQUEST; 0: none */
     struct kv_dynamo_schema schema;
     struct kv_slice ttl_attribute; /* empty: none */
     struct kv_dynamo_specification stream;

@@ -44,7 +44,10 @@ static void write_throughput(struct kv_json_writer *out,
 {
     for (size_t kind = 0; kind < KV_DYNAMO_THROUGHPUT_KINDS; kind++) {
         const char *const *names = kv_dynamo_throughput_names[kind];
-        const int64_t *units = throughput->units[kind];
+        /* Only the response to the request that removes a maximum shows its -1. */
+        const int64_t *set = throughput->units[kind];
+        const int64_t units[] = {describes || set[0] > 0 ? set[0] : 0,
+                                 describes || set[1] > 0 ? set[1] : 0};
 
         if (units[0] == 0 && units[1] == 0 && (!describes || kind == KV_DYNAMO_ON_DEMAND)) {
             continue;
@@ -241,6 +244,9 @@ void kv_dynamo_table_write(struct kv_json_writer *out, const struct kv_dynamo_ta
     kv_json_put_int(out, "Format", kv_dynamo_table_format(table));
     write_common(out, table, NULL);
     kv_json_put_int(out, "CreatedMs", table->created_ms);
+    if (table->on_demand_ms > 0) {
+        kv_json_put_int(out, "OnDemandMs", table->on_demand_ms);
+    }
     kv_json_put_string(out, "BillingMode", kv_dynamo_billing_modes[table->is_on_demand]);
     kv_json_put_string(out, "TableClass", kv_dynamo_classes[table->is_infrequent]);
     kv_dynamo_tags_write(out, table);
@@ -263,6 +269,11 @@ static const char *status_of(const struct kv_dynamo_table *table)
     return table->job == KV_DYNAMO_SWITCH_STREAM ? "UPDATING" : "ACTIVE";
 }
 
+static void write_time(struct kv_json_writer *out, const char *name, int64_t unix_ms)
+{
+    kv_json_put_format(out, name, "%" PRId64 ".%03d", unix_ms / 1000, (int)(unix_ms % 1000));
+}
+
 void kv_dynamo_table_describe(struct kv_json_writer *out,
                               const char *name,
                               const struct kv_dynamo_table *table,
@@ -273,12 +284,13 @@ void kv_dynamo_table_describe(struct kv_json_writer *out,
     write_facts(out, table, NULL, facts);
     describe_encryption(out, table);
     kv_json_put_string(out, "TableStatus", status_of(table));
-    kv_json_put_format(out,
-                       "CreationDateTime",
-                       "%" PRId64 ".%03d",
-                       table->created_ms / 1000,
-                       (int)(table->created_ms % 1000));
+    write_time(out, "CreationDateTime", table->created_ms);
     kv_json_begin_object(out, "BillingModeSummary");
+    if (table->is_on_demand || table->on_demand_ms > 0) {
+        write_time(out,
+                   "LastUpdateToPayPerRequestDateTime",
+                   table->on_demand_ms > 0 ? table->on_demand_ms : table->created_ms);
+    }
     kv_json_put_string(out, "BillingMode", kv_dynamo_billing_modes[table->is_on_demand]);
     kv_json_end_object(out);
     kv_json_begin_object(out, "TableClassSummary");

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <xxhash.h>
 
-enum { TOKEN_BYTES_MAX = 36, GIGABYTE_BITS = 30 };
+enum { TOKEN_CHARACTERS_MAX = 36, GIGABYTE_BITS = 30 };
 
 static const char *const old_or_none[] = {"NONE", "ALL_OLD", NULL};
 
@@ -376,9 +376,9 @@ static uint64_t hash_json(struct kv_slice text)
 
 struct kv_slice kv_dynamo_read_token(struct kv_dynamo_task *task)
 {
-    return kv_dynamo_string(&task->work,
-                            kv_dynamo_find(task->request, "ClientRequestToken"),
-                            KV_DYNAMO_FROM_TO(1, TOKEN_BYTES_MAX));
+    return kv_dynamo_characters(&task->work,
+                                kv_dynamo_find(task->request, "ClientRequestToken"),
+                                KV_DYNAMO_FROM_TO(1, TOKEN_CHARACTERS_MAX));
 }
 
 void kv_dynamo_set_token(struct kv_dynamo_write *write,
