@@ -5,8 +5,8 @@
 
 #include <string.h>
 
-/* With dynamodb-strict: of one placeholder, and of all with their names and values. */
-enum { PLACEHOLDER_BYTES_MAX = 255, PLACEHOLDERS_BYTES_MAX = 2 * 1024 * 1024 };
+/* With dynamodb-strict: of all placeholders, with their names and values. */
+enum { PLACEHOLDERS_BYTES_MAX = 2 * 1024 * 1024 };
 
 enum role { KEY, CONDITION, UPDATE, PROJECTION, ROLE_COUNT };
 
@@ -77,8 +77,8 @@ static struct kv_dynamo_placeholders read_placeholders(const struct compiler *co
     return (struct kv_dynamo_placeholders){parameter, map, is_used};
 }
 
-static void check_placeholders(const struct compiler *compiler,
-                               const struct kv_dynamo_placeholders *placeholders)
+static void check_used(const struct compiler *compiler,
+                       const struct kv_dynamo_placeholders *placeholders)
 {
     const struct kv_dynamo_value *map = placeholders->map;
 
@@ -92,13 +92,6 @@ static void check_placeholders(const struct compiler *compiler,
             kv_dynamo_refuse(compiler->work,
                              "Value provided in %s unused in expressions: keys: {%.*s}",
                              placeholders->parameter,
-                             KV_DYNAMO_SHOW(map->elements[i].name));
-        } else if (compiler->work->is_strict &&
-                   map->elements[i].name.size > PLACEHOLDER_BYTES_MAX) {
-            kv_dynamo_refuse(compiler->work,
-                             "A key of %s has more than %d bytes: %.*s",
-                             placeholders->parameter,
-                             PLACEHOLDER_BYTES_MAX,
                              KV_DYNAMO_SHOW(map->elements[i].name));
         }
     }
@@ -274,8 +267,8 @@ bool kv_dynamo_compile(struct kv_dynamo_work *work,
     if (takes & KV_DYNAMO_TAKES_QUERY) {
         read_key_terms(work, programs[KEY], &expressions);
     }
-    check_placeholders(&compiler, &compiler.names);
-    check_placeholders(&compiler, &compiler.values);
+    check_used(&compiler, &compiler.names);
+    check_used(&compiler, &compiler.values);
     if (work->is_strict &&
         kv_dynamo_item_bytes(compiler.names.map) + kv_dynamo_item_bytes(compiler.values.map) >
             PLACEHOLDERS_BYTES_MAX) {
