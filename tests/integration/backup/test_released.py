@@ -12,8 +12,7 @@ import released
 import released_build
 from console_api import api
 from ended import SANITIZE
-from kvcluster import (HOST, KVD, PATIENCE_S, WITH_REDIS, Node, free_ports, kv, wait_for_count,
-                       wait_until)
+from kvcluster import HOST, KVD, PATIENCE_S, free_ports, kv, wait_for_count, wait_until
 from programs import LibkvLoad
 from resp import decode
 
@@ -32,29 +31,7 @@ redis.call('publish', 'channel', 'message')
 return redis.call('rpush', KEYS[1], cjson.encode(t), collectgarbage('count'), math.random(1e9))"""
 
 
-class MixedNode(Node):
-    """Of then, or of now."""
-
-    is_then = True
-
-    def command(self, *options):
-        command = super().command(*options)
-        if self.is_then:
-            command[0] = str(released_build.kvd_of(self.cluster.release))
-        has_redis = not self.is_then or self.cluster.release != released.FIRST
-        return [*command, WITH_REDIS] if has_redis else command
-
-
-class MixedCluster(released_build.ClusterThen):
-    node_class = MixedNode
-
-    def replace(self, node, is_then):
-        """Ends it as an upgrade does, and starts the other program on what it stored."""
-        assert node.terminate() == 0
-        node.is_then = is_then
-        node.start()
-        wait_until(node.serves, f"node {node.number} serves\n{node.last_words()}")
-
+class MixedCluster(released_build.MixedCluster):
     def lead_by(self, node):
         """Asks until it does: under load a leader of then needs some tries."""
 

@@ -27,7 +27,8 @@ WHOLE = dict(p="p", a="a", b="a", w="a", x="a", y=1)
 
 def with_index(partition, sort, **types):
     """Returns the members of a CreateTable with the index `multi`. Attributes are letters."""
-    return {"AttributeDefinitions": definitions(**dict.fromkeys(f"p{partition}{sort}", "S") | types),
+    types = dict.fromkeys(f"p{partition}{sort}", "S") | types
+    return {"AttributeDefinitions": definitions(**types),
             "GlobalSecondaryIndexes": [index("multi", list(partition), list(sort))]}
 
 
@@ -96,7 +97,8 @@ class Model:
         terms, forward = self.new_terms(), self.chance.random() < 0.5
         request = self.chance.choice([
             where(" AND ".join(RELATIONS[relation][0].format(name) for name, relation, _ in terms),
-                  **{f"{name}{i}": one for name, _, bounds in terms for i, one in enumerate(bounds)}),
+                  **{f"{name}{i}": one
+                     for name, _, bounds in terms for i, one in enumerate(bounds)}),
             {"KeyConditions": {
                 name: {"ComparisonOperator": relation, "AttributeValueList": typed(bounds)["L"]}
                 for name, relation, bounds in terms}}])

@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 import released
-from kvcluster import ROOT, Cluster, Node, kv
+from kvcluster import ROOT, WITH_REDIS, Cluster, Node, kv, wait_until
 
 FOLDER = ROOT / "build" / "released"
 LOAD = ROOT / "tests" / "integration" / "backup" / "released_load.c"
@@ -40,6 +40,30 @@ class ClusterThen(Cluster):
     def __init__(self, release, *arguments, **options):
         super().__init__(*arguments, **options)
         self.release = release
+
+
+class MixedNode(Node):
+    """Of then, or of now."""
+
+    is_then = True
+
+    def command(self, *options):
+        command = super().command(*options)
+        if self.is_then:
+            command[0] = str(kvd_of(self.cluster.release))
+        has_redis = not self.is_then or self.cluster.release != released.FIRST
+        return [*command, WITH_REDIS] if has_redis else command
+
+
+class MixedCluster(ClusterThen):
+    node_class = MixedNode
+
+    def replace(self, node, is_then):
+        """Ends it as an upgrade does, and starts the other program on what it stored."""
+        assert node.terminate() == 0
+        node.is_then = is_then
+        node.start()
+        wait_until(node.serves, f"node {node.number} serves\n{node.last_words()}")
 
 
 def cannot(release, why):
