@@ -284,6 +284,29 @@ void kv_node_track(struct kv_node *node, const struct kv_op *op, int64_t reply_r
  * the next turn. */
 bool kv_node_limit_tracking(struct kv_node *node, uint64_t n_max);
 
+/* A write of the node itself. Its owner initialises the arena, and keeps it until the op has ended.
+ */
+struct kv_node_report {
+    struct kv_op op;       /* first */
+    struct kv_arena arena; /* of the op's request and bytes, and of the reply */
+    bool keeps_reply;
+    struct kv_slice reply; /* packed, when the op has ended; data NULL: no memory */
+};
+/* Tells whether its last op has ended, and the node is not stopping. */
+bool kv_node_may_report(const struct kv_node *node, const struct kv_node_report *report);
+/* Copies the request, and submits it. kv_node_may_report() holds. False: no memory. */
+bool kv_node_report(struct kv_node *node,
+                    struct kv_node_report *report,
+                    const Kv__Request *request);
+/* Answers a short read of the node itself from the state as it is here, which may be stale. No
+ * metric counts it. False: the state cannot be read in this turn. */
+bool kv_node_peek(struct kv_node *node,
+                  const Kv__Request *request,
+                  kv_machine_reply_fn fn,
+                  void *arg) KV_MUST_CHECK;
+/* Tells whether a key of that state has this prefix, or the state cannot be read in this turn. */
+bool kv_node_may_have_prefix(struct kv_node *node, struct kv_slice prefix);
+
 /* Returns the state as it is here, for kv_machine_users() and kv_machine_quotas(). Borrowed until
  * the next call of the node. A Login that is submitted is answered OK, without a result, when this
  * state has all users that were acknowledged before; without a leader, at once. */

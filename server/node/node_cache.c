@@ -1,7 +1,8 @@
 /* Reports: writes of the node itself, which go the way of a client's. No read waits for one, and a
  * report that fails is dropped. Most tell the reads of cache keys (docs/internals/eviction.md):
- * keys that are read again come into the next one. */
+ * keys that are read again come into the next one. The node's own reads are here, too. */
 #include "common/reached.h"
+#include "proto/bytes.h"
 #include "proto/pack.h"
 #include "server/node/node_internal.h"
 
@@ -37,6 +38,49 @@ bool kv_node_report(struct kv_node *node, struct kv_node_report *report, const K
         kv_node_report_again(node, report);
     }
     return report->op.request != NULL;
+}
+
+static bool can_peek(const struct kv_node *node)
+{
+    return !node->dead && !node->memory.has_no_state && !kv_node_is_paused(node);
+}
+
+bool kv_node_peek(struct kv_node *node,
+                  const Kv__Request *request,
+                  kv_machine_reply_fn fn,
+                  void *arg)
+{
+    if (!can_peek(node)) {
+        return false;
+    }
+    kv_machine_read(node->machine, request, fn, arg);
+    return true;
+}
+
+static void ignore_piece(void *arg, Kv__RangeResult *result, int64_t revision)
+{
+    (void)arg;
+    (void)result;
+    (void)revision;
+}
+
+/* A piece is not checked for its slots, so a trial of shards does not report it. */
+bool kv_node_may_have_prefix(struct kv_node *node, struct kv_slice prefix)
+{
+    Kv__KeyRange keys = KV__KEY_RANGE__INIT;
+    Kv__Range range = KV__RANGE__INIT;
+    struct kv_range_stream stream = {0};
+    struct kv_error error;
+
+    keys.start = kv_proto_of_slice(prefix);
+    keys.special = KV__KEY_RANGE__SPECIAL__PREFIX;
+    range.range = &keys;
+    range.limit = 1;
+    range.keys_only = true;
+    return !can_peek(node) ||
+           kv_machine_range_piece(node->machine, &range, &stream, 1, ignore_piece, NULL, &error) !=
+               0 ||
+           stream.returned > 0;
 }
 
 /* Sets no timer: only writes evict, and each of them causes a turn on every node. */

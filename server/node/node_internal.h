@@ -513,11 +513,6 @@ void kv_node_memory_report(const struct kv_node *node, struct kv_memory_report *
 /* --- node_cache.c --- */
 /* Reports the reads of cache keys, if a report is due. Not while the machine is paused. */
 void kv_node_cache_turn(struct kv_node *node);
-bool kv_node_may_report(const struct kv_node *node, const struct kv_node_report *report);
-/* Copies the request, and submits it. kv_node_may_report() holds. False: no memory. */
-bool kv_node_report(struct kv_node *node,
-                    struct kv_node_report *report,
-                    const Kv__Request *request);
 /* Submits the last request again. */
 void kv_node_report_again(struct kv_node *node, struct kv_node_report *report);
 /* --- node_bootstrap.c --- */

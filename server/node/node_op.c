@@ -205,6 +205,11 @@ KV_INLINE void kv_node_release(struct kv_node *node, struct kv_op *op)
     node->ops_bytes -= op->bytes.size;
 }
 
+static struct kv_node_report *report_of(struct kv_op *op)
+{
+    return (struct kv_node_report *)op;
+}
+
 void kv_node_finish_packed(struct kv_node *node, struct kv_op *op, struct kv_slice reply)
 {
     kv_node_release(node, op);
@@ -212,6 +217,9 @@ void kv_node_finish_packed(struct kv_node *node, struct kv_op *op, struct kv_sli
         kv_node_remote_reply(node, op, reply);
     } else if (!op->is_report) {
         node->options.ops->reply_packed(node->options.arg, op, reply);
+    } else if (report_of(op)->keeps_reply) {
+        report_of(op)->reply =
+            kv_slice_of(kv_arena_copy(&report_of(op)->arena, reply.data, reply.size), reply.size);
     }
 }
 
@@ -243,6 +251,8 @@ void kv_node_finish(struct kv_node *node, struct kv_op *op, Kv__Reply *reply)
         kv_node_release(node, op);
         if (!op->is_report) {
             node->options.ops->reply(node->options.arg, op, reply);
+        } else if (report_of(op)->keeps_reply) {
+            report_of(op)->reply = kv_proto_pack_in(&report_of(op)->arena, &reply->base);
         }
         return;
     }

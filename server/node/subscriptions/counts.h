@@ -10,12 +10,6 @@
 
 struct kv_audience;
 
-/* A write of the node itself. Nobody gets its reply. */
-struct kv_node_report {
-    struct kv_op op;
-    struct kv_arena arena; /* of the op's request and bytes */
-};
-
 /* A subscriber that waits until the table has a change. */
 struct kv_count_waiter {
     struct kv_dlink link;
