@@ -462,6 +462,7 @@ static int open_ports(struct app *app, struct kv_error *ret_error)
 
     if (status == 0) {
         kv_server_set_status_source(app->server, get_http_status, app);
+        app->warnings.server = app->server;
     }
     if (status == 0 && config->listen_http[0]) {
         status = kv_http_open(&(struct kv_http_options){.loop = &app->loop,

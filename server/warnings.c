@@ -2,13 +2,16 @@
 
 #include "common/format.h"
 #include "common/log.h"
+#include "common/math/min_max.h"
 #include "common/text/spelling.h"
 #include "proto/shards/slot.h"
+#include "server/api/dynamodb/keeper_host.h"
 #include "server/machine/access/users.h"
 #include "server/node/shards/report.h"
 #include "server/process.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum kind {
@@ -17,6 +20,9 @@ enum kind {
     STORE_NEARLY_FULL,
     LIMIT_ABOVE_MEMORY,
     PIPELINED_ASK,
+    STREAMS_FILL_STORE,
+    TABLE_WITHOUT_BACKUP,
+    TABLE_UNPROTECTED,
     TLS_FILES,
     OPTIONS,
 };
@@ -28,6 +34,9 @@ static const char *const names[KV_WARNING_KINDS] = {
     [STORE_NEARLY_FULL] = "store-nearly-full",
     [LIMIT_ABOVE_MEMORY] = "data-limit-above-memory",
     [PIPELINED_ASK] = "ask-in-pipeline",
+    [STREAMS_FILL_STORE] = "streams-fill-store",
+    [TABLE_WITHOUT_BACKUP] = "table-without-backup",
+    [TABLE_UNPROTECTED] = "table-unprotected",
     [TLS_FILES] = "tls-files",
     [OPTIONS] = "options",
 };
@@ -42,6 +51,8 @@ enum {
     /* Hosts of one size differ by a few percent, and the first leader's memory sets the limit. */
     MEMORY_TOLERANCE_PERCENT = 10,
     ASK_WARNING_MS = 10 * 60 * 1000, /* after the last such command */
+    STREAMS_END_PERCENT = 75,        /* of the room */
+    BACKUP_AGE_HOURS = 25,           /* as for the alert KvdNoBackup */
 };
 
 static uint64_t percent_of(uint64_t bytes, unsigned percent)
@@ -153,6 +164,80 @@ static void look_at_asks(const struct kv_node *node, struct kv_warning_list *fou
     }
 }
 
+static void look_at_streams(const struct kv_warnings *warnings,
+                            const struct kv_dynamo_findings *tables,
+                            uint64_t room_bytes,
+                            struct kv_warning_list *found)
+{
+    const struct kv_warning_list *before = &warnings->current;
+    char retention[KV_AMOUNT_TEXT_BYTES];
+
+    if (tables->streamed.count == 0 ||
+        tables->projected_bytes <= percent_of(room_bytes, STREAMS_END_PERCENT)) {
+        return;
+    }
+    /* The text stays when another stream becomes the largest. */
+    for (size_t i = 0; i < before->n; i++) {
+        if (before->items[i].kind == STREAMS_FILL_STORE) {
+            add(found, STREAMS_FILL_STORE, "%s", before->items[i].text);
+            return;
+        }
+    }
+    if (tables->projected_bytes > room_bytes) {
+        add(found,
+            STREAMS_FILL_STORE,
+            "at their present rate, DynamoDB streams fill the store within their retention of %s; "
+            "table %s has the largest: lower dynamodb-stream-retention, or raise data-limit",
+            kv_format_time(warnings->config->dynamodb_stream_retention_ms, retention),
+            tables->streamed.name);
+    }
+}
+
+static const char *and_others(const struct kv_dynamo_finding *finding)
+{
+    return finding->count > 1 ? " (among others)" : "";
+}
+
+static void look_at_tables(const struct kv_warnings *warnings,
+                           const struct kv_machine_settings *settings,
+                           uint64_t kept_bytes,
+                           struct kv_warning_list *found)
+{
+    const struct kv_dynamo_findings *tables = kv_dynamo_findings_of(warnings->server);
+    const uint64_t limit = kv_settings_data_limit(settings);
+
+    if (!tables) {
+        return;
+    }
+    if (limit != 0) {
+        /* The present records are gone after one retention. */
+        const uint64_t other_bytes = kept_bytes - kv_min_u64(kept_bytes, tables->stream_bytes);
+
+        look_at_streams(warnings, tables, limit - kv_min_u64(limit, other_bytes), found);
+    }
+    if (tables->recoverable.count > 0 &&
+        llabs(kv_process_unix_ms(NULL) / 1000 - (int64_t)settings->last_backup_s) / 3600 >=
+            BACKUP_AGE_HOURS) {
+        add(found,
+            TABLE_WITHOUT_BACKUP,
+            "DynamoDB table %s%s asks for point-in-time recovery, but no backup was reported in "
+            "the last %d hours: run kvctl snapshot follow",
+            tables->recoverable.name,
+            and_others(&tables->recoverable),
+            BACKUP_AGE_HOURS);
+    }
+    if (tables->unprotected.count > 0) {
+        add(found,
+            TABLE_UNPROTECTED,
+            "DynamoDB table %s%s has deletion protection, but FLUSHALL would delete it: run kvctl "
+            "protect %s%s/",
+            tables->unprotected.name,
+            and_others(&tables->unprotected),
+            warnings->config->dynamodb_prefix,
+            tables->unprotected.name);
+    }
+}
+
 static void add_of_tls_files(void *list, const char *text)
 {
     add(list, TLS_FILES, "%s", text);
@@ -209,6 +294,7 @@ look(struct kv_warnings *warnings, const struct kv_node *node, const struct kv_n
     if (status->shard.number > KV_HOME_SHARD) {
         look_at_asks(node, &found);
     }
+    look_at_tables(warnings, &status->settings, kept_bytes, &found);
     kv_security_warn_of_files(warnings->security, add_of_tls_files, &found);
     kv_security_warn_of_options(warnings->security,
                                 warnings->config,

@@ -6,8 +6,9 @@
 #include "server/node/node.h"
 #include "server/security.h"
 
-/* Three of each TLS keeper, six of the options, three of the data, and one to spare. */
-enum { KV_WARNINGS_MAX = 16 };
+/* Three of each TLS keeper, six of the options, three of the data, three of tables, and one to
+ * spare. */
+enum { KV_WARNINGS_MAX = 19 };
 
 /* The text identifies a warning, so it has no figure that changes while the trouble lasts. */
 struct kv_warning {
@@ -23,9 +24,10 @@ struct kv_warning_list {
 struct kv_warnings {
     const struct kv_config *config;
     const struct kv_security *security;
-    uint64_t memory_bytes;  /* of this process; 0: not known */
-    uint64_t fitting_bytes; /* the data limit that fits this memory */
-    uint64_t due_ms;        /* of the next look, by the node's uptime */
+    const struct kv_server *server; /* the owner sets it before the first look */
+    uint64_t memory_bytes;          /* of this process; 0: not known */
+    uint64_t fitting_bytes;         /* the data limit that fits this memory */
+    uint64_t due_ms;                /* of the next look, by the node's uptime */
     struct kv_warning_list current;
     char *texts[KV_WARNINGS_MAX]; /* of the newest status */
 };

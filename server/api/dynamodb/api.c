@@ -1,6 +1,7 @@
 #include "server/api/dynamodb/api.h"
 
 #include "common/budget.h"
+#include "server/api/dynamodb/keeper_host.h"
 #include "server/config/config.h"
 #include "server/net/metrics/metrics.h"
 
@@ -8,8 +9,6 @@
 #include <time.h>
 
 _Static_assert(KV_CONFIG_WORD_BYTES <= KV_DYNAMO_PREFIX_BYTES_MAX, "each dynamodb-prefix fits");
-
-extern const struct kv_api kv_api_dynamodb;
 
 /* ---------------------------------------------------------------- threads */
 
@@ -41,24 +40,30 @@ static size_t calls_max(void)
            KV_DYNAMO_CALL_BYTES;
 }
 
+struct kv_dynamo_service *kv_dynamo_open_service(struct kv_server *server, uint64_t seed)
+{
+    const struct kv_config *config = server->options.config;
+
+    return kv_dynamo_service_open(&(struct kv_dynamo_service_options){
+        .prefix = kv_slice_str(config->dynamodb_prefix),
+        .is_strict = config->dynamodb_strict,
+        .stream_retention_ms = config->dynamodb_stream_retention_ms,
+        .calls_max = calls_max() / server->n_threads,
+        .seed = seed,
+        .now_ns = now_ns,
+        .unix_ms = unix_ms,
+        .arg = server,
+    });
+}
+
 struct kv_dynamo_thread *kv_dynamo_thread_of(struct kv_net_thread *thread)
 {
     struct kv_dynamo_thread *state = state_of(thread);
-    const struct kv_config *config = thread->server->options.config;
     uint64_t seeds[2];
 
     if (!state->service && kv_crypto_random(seeds, sizeof seeds) == 0) {
         state->request_id[0] = seeds[0];
-        state->service = kv_dynamo_service_open(&(struct kv_dynamo_service_options){
-            .prefix = kv_slice_str(config->dynamodb_prefix),
-            .is_strict = config->dynamodb_strict,
-            .stream_retention_ms = config->dynamodb_stream_retention_ms,
-            .calls_max = calls_max() / thread->server->n_threads,
-            .seed = seeds[1],
-            .now_ns = now_ns,
-            .unix_ms = unix_ms,
-            .arg = thread->server,
-        });
+        state->service = kv_dynamo_open_service(thread->server, seeds[1]);
     }
     return state->service ? state : NULL;
 }
@@ -72,8 +77,9 @@ static void turn(struct kv_net_thread *thread)
     }
 }
 
-static void close_threads(struct kv_server *server)
+static void close_all(struct kv_server *server)
 {
+    kv_dynamo_keeper_close(server);
     for (unsigned i = 0; i < server->n_threads; i++) {
         struct kv_dynamo_thread *state = state_of(&server->threads[i]);
 
@@ -148,8 +154,10 @@ const struct kv_api kv_api_dynamodb = {
     .is_home_only = true,
     .off_message = "this is HTTP, and the option protocols lacks etcd and dynamodb",
     .route = &kv_dynamo_route,
+    .server_bytes = sizeof(struct kv_dynamo_core),
     .thread_bytes = sizeof(struct kv_dynamo_thread),
-    .close = close_threads,
+    .close = close_all,
+    .core_turn = kv_dynamo_keeper_turn,
     .turn = turn,
     .metrics = add_metrics,
 };

@@ -1,4 +1,4 @@
-/* DynamoDB's API on the client port (docs/internals/dynamodb.md): what api.c and route.c share. */
+/* DynamoDB's API on the client port (docs/internals/dynamodb.md): what its impure files share. */
 #ifndef KV_DYNAMO_API_H
 #define KV_DYNAMO_API_H
 
@@ -15,8 +15,11 @@ struct kv_dynamo_thread {
     _Atomic uint64_t answers[KV_DYNAMO_ERROR_COUNT];
 };
 
+extern const struct kv_api kv_api_dynamodb;
 extern const struct kv_http_route kv_dynamo_route;
 
+/* Returns a service with the node's options. NULL: no memory. */
+struct kv_dynamo_service *kv_dynamo_open_service(struct kv_server *server, uint64_t seed);
 /* Returns the state of the calling thread, with an open service. NULL: no memory. */
 struct kv_dynamo_thread *kv_dynamo_thread_of(struct kv_net_thread *thread);
 

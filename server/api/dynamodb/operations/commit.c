@@ -1,6 +1,7 @@
 #include "server/api/dynamodb/operations/commit.h"
 
 #include "common/math/min_max.h"
+#include "server/api/dynamodb/keeper/schedule.h"
 #include "server/api/dynamodb/streams/stream.h"
 
 #include <inttypes.h>
@@ -232,6 +233,7 @@ add_action(struct kv_dynamo_txn *txn, const struct kv_dynamo_action *action, boo
         kv_dynamo_txn_delete(txn, action->key);
     }
     add_entries(txn, action, until_ms);
+    kv_dynamo_txn_schedule(txn, action->use->table, action->key, action->before, action->after);
     kv_dynamo_txn_record(txn,
                          action->use->table,
                          &(struct kv_dynamo_change){.before = action->before,
@@ -384,7 +386,8 @@ static bool can_be_blind(const struct kv_dynamo_write *write)
         const struct kv_dynamo_action *action = &write->actions[i];
 
         is_blind = !action->condition && action->verb != KV_DYNAMO_UPDATE &&
-                   action->use->table->n_indexes == 0 && !action->use->table->stream.is_open;
+                   action->use->table->n_indexes == 0 && !action->use->table->stream.is_open &&
+                   !kv_dynamo_has_schedule(action->use->table);
     }
     return is_blind;
 }

@@ -1,6 +1,7 @@
 #include "server/api/dynamodb/operations/jobs.h"
 
 #include "common/math/min_max.h"
+#include "server/api/dynamodb/keeper/schedule.h"
 #include "server/api/dynamodb/streams/stream.h"
 
 #include <string.h>
@@ -71,6 +72,12 @@ static uint64_t within_work(const struct kv_dynamo_task *task, uint64_t count, u
     const uint64_t limit = task->call->context->work_elements;
 
     return limit > 0 ? kv_min_u64(count, 1 + limit / 4 / elements) : count;
+}
+
+uint64_t
+kv_dynamo_step_items(const struct kv_dynamo_task *task, uint64_t count, uint64_t operations)
+{
+    return within_work(task, kv_min_u64(count, STEP_OPERATIONS_MAX / operations), 1 + operations);
 }
 
 static bool drops(const struct kv_dynamo_table *table)
@@ -161,20 +168,24 @@ static void add_item(struct kv_dynamo_txn *txn,
     const struct kv_dynamo_value *item = kv_dynamo_stored_if_valid(&task->work, table, row);
     const bool fills = table->job == KV_DYNAMO_FILL_INDEX;
     const uint64_t until_ms = fills && !row->expires ? 0 : kv_dynamo_until_ms(task, table, item);
+    const bool sets_expiry = !fills && (until_ms != 0 || row->expires);
     struct kv_dynamo_txn inner = {.task = task};
     Kv__Put *put;
 
-    if (!item || (!fills && until_ms == 0 && !row->expires)) {
+    if (!item) {
         return;
     }
-    put = fills ? NULL : kv_dynamo_txn_put(&inner, row->key, kv_slice_str(""), until_ms);
+    if (!fills) {
+        kv_dynamo_txn_schedule(&inner, table, row->key, item, item);
+    }
+    put = sets_expiry ? kv_dynamo_txn_put(&inner, row->key, kv_slice_str(""), until_ms) : NULL;
     if (put) {
         put->keep_value = true;
     }
     for (size_t i = 0; i < table->n_indexes; i++) {
         const struct kv_dynamo_order order = {table, &table->indexes[i]};
 
-        if (!fills || order.index->number == table->job_index) {
+        if (sets_expiry || (fills && order.index->number == table->job_index)) {
             const struct kv_slice entry =
                 kv_dynamo_entry_key(&task->work, order, item, row->key, false);
 
@@ -202,11 +213,11 @@ add_items(struct runner *runner, struct kv_dynamo_txn *txn, const struct kv_dyna
 {
     struct kv_dynamo_work *work = &runner->task->work;
     const uint64_t item_operations =
-        2 + (table->job == KV_DYNAMO_FILL_INDEX ? 0 : table->n_indexes);
-    const uint64_t n_items = kv_min_u64(runner->n_items, STEP_OPERATIONS_MAX / item_operations);
+        2 +
+        (table->job == KV_DYNAMO_FILL_INDEX ? 0 : table->n_indexes + kv_dynamo_has_schedule(table));
     struct kv_dynamo_piece piece = {
         .span = kv_dynamo_span_of(work, (struct kv_dynamo_order){.table = table}),
-        .limit = within_work(runner->task, n_items, 1 + item_operations)};
+        .limit = kv_dynamo_step_items(runner->task, runner->n_items, item_operations)};
     struct kv_slice next = kv_slice_of(runner->next, runner->next_size);
     size_t n = 0;
 

@@ -16,6 +16,9 @@ bool kv_dynamo_commit_definition(struct kv_dynamo_txn *txn);
 bool kv_dynamo_begin_job(struct kv_dynamo_txn *txn,
                          struct kv_dynamo_use *use,
                          const struct kv_dynamo_table *changed);
+/* Lowers a count of items, each with a nested Txn of so many operations, until it fits a step. */
+uint64_t
+kv_dynamo_step_items(const struct kv_dynamo_task *task, uint64_t count, uint64_t operations);
 /* Runs the job of a table until its end or that time, unless another task does. Gives up after many
  * errors. */
 void kv_dynamo_run_job(struct kv_dynamo_task *task, struct kv_slice name, uint64_t until_ns);

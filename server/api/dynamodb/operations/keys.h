@@ -107,7 +107,14 @@ const struct kv_dynamo_value *kv_dynamo_projected(struct kv_dynamo_work *work,
 const struct kv_dynamo_value *kv_dynamo_keys_of(struct kv_dynamo_work *work,
                                                 struct kv_dynamo_order order,
                                                 const struct kv_dynamo_value *item);
-/* Returns the Unix time at which an item expires, or 0. */
+/* Returns the Unix time in an item's TTL attribute, or 0. Takes NULL. */
+uint64_t kv_dynamo_ttl_time_ms(const struct kv_dynamo_table *table,
+                               const struct kv_dynamo_value *item);
+/* The same if the item expires at that time. */
+uint64_t kv_dynamo_expiry_ms(struct kv_dynamo_task *task,
+                             const struct kv_dynamo_table *table,
+                             const struct kv_dynamo_value *item);
+/* The same if the store expires it. With a stream the keeper does (keeper/schedule.h). */
 uint64_t kv_dynamo_until_ms(struct kv_dynamo_task *task,
                             const struct kv_dynamo_table *table,
                             const struct kv_dynamo_value *item);

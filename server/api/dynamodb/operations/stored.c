@@ -5,7 +5,7 @@
 #include "server/api/dynamodb/operations/keys.h"
 
 /* Amazon takes an older time for a mistake, and keeps the item. */
-#define TTL_AGE_MAX_MS (INT64_C(1826) * 24 * 3600 * 1000)
+#define TTL_AGE_MAX_MS (UINT64_C(1826) * 24 * 3600 * 1000)
 #define CLOCK_MARGIN_MS 60000u
 
 const struct kv_dynamo_value *kv_dynamo_stored_if_valid(struct kv_dynamo_work *work,
@@ -108,23 +108,35 @@ const struct kv_dynamo_value *kv_dynamo_keys_of(struct kv_dynamo_work *work,
     return keep(work, order, item, is_key);
 }
 
+uint64_t kv_dynamo_ttl_time_ms(const struct kv_dynamo_table *table,
+                               const struct kv_dynamo_value *item)
+{
+    const struct kv_dynamo_value *time =
+        table->ttl_attribute.size > 0 ? kv_dynamo_attribute(item, table->ttl_attribute) : NULL;
+    const int64_t time_ms =
+        time && time->type == KV_DYNAMO_N ? kv_dynamo_number_thousandths(time->bytes) : 0;
+
+    return time_ms > 0 && time_ms < INT64_MAX ? (uint64_t)time_ms : 0;
+}
+
+uint64_t kv_dynamo_expiry_ms(struct kv_dynamo_task *task,
+                             const struct kv_dynamo_table *table,
+                             const struct kv_dynamo_value *item)
+{
+    const uint64_t time_ms =
+        table->job != KV_DYNAMO_STOP_TTL ? kv_dynamo_ttl_time_ms(table, item) : 0;
+
+    return time_ms != 0 && time_ms + TTL_AGE_MAX_MS >= kv_dynamo_unix_ms(task) ? time_ms : 0;
+}
+
 uint64_t kv_dynamo_until_ms(struct kv_dynamo_task *task,
                             const struct kv_dynamo_table *table,
                             const struct kv_dynamo_value *item)
 {
-    const bool is_on = table->ttl_attribute.size > 0 && table->job != KV_DYNAMO_STOP_TTL;
-    const struct kv_dynamo_value *time =
-        is_on ? kv_dynamo_attribute(item, table->ttl_attribute) : NULL;
-    const int64_t until_ms =
-        time && time->type == KV_DYNAMO_N ? kv_dynamo_number_thousandths(time->bytes) : 0;
+    const uint64_t until_ms = table->stream.is_open ? 0 : kv_dynamo_expiry_ms(task, table, item);
     const uint64_t ttl_max_ms = task->call->context->ttl_max_ms;
     /* The machine would refuse more than ttl-max, and has the leader's clock. */
-    const int64_t longest_ms = (int64_t)(ttl_max_ms - kv_min_u64(ttl_max_ms / 16, CLOCK_MARGIN_MS));
-    int64_t left_ms;
+    const uint64_t longest_ms = ttl_max_ms - kv_min_u64(ttl_max_ms / 16, CLOCK_MARGIN_MS);
 
-    if (until_ms <= 0 || until_ms == INT64_MAX) {
-        return 0;
-    }
-    left_ms = until_ms - (int64_t)kv_dynamo_unix_ms(task);
-    return left_ms >= -TTL_AGE_MAX_MS && left_ms <= longest_ms ? (uint64_t)until_ms : 0;
+    return until_ms != 0 && until_ms <= kv_dynamo_unix_ms(task) + longest_ms ? until_ms : 0;
 }
