@@ -99,9 +99,8 @@ static void check_used(const struct compiler *compiler,
 
 /* ---------------------------------------------------------------- key conditions */
 
-/* Returns false unless the relation is between one top-level attribute and values. */
-static bool read_key_term(const struct kv_dynamo_instruction *relation,
-                          struct kv_dynamo_key_term *ret_term)
+bool kv_dynamo_key_term_of(const struct kv_dynamo_instruction *relation,
+                           struct kv_dynamo_key_term *ret_term)
 {
     static const enum kv_dynamo_relation mirrored[] = {
         [KV_DYNAMO_EQ] = KV_DYNAMO_EQ,
@@ -164,7 +163,7 @@ static bool read_key_terms(struct kv_dynamo_work *work,
             return kv_dynamo_refuse(
                 work, "Invalid operator used in %s: %s", program->parameter, kv_dynamo_op_name(op));
         }
-        if (!read_key_term(&program->code[i], &term)) {
+        if (!kv_dynamo_key_term_of(&program->code[i], &term)) {
             return kv_dynamo_refuse(work,
                                     "Invalid %s: %s must compare a key attribute with a value",
                                     program->parameter,

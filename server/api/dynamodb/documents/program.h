@@ -1,6 +1,6 @@
-/* The form of a compiled expression. Private to this folder. Pure; errors as in work.h.
+/* The form of a compiled expression. For this folder and partiql/. Pure; errors as in work.h.
  *
- * parse.c and legacy.c make programs through program.c, which checks operands and paths for both.
+ * parse.c, legacy.c and partiql/ make programs through program.c, which checks operands and paths.
  * evaluate.c runs their postfix code. update.c builds items along their paths. */
 #ifndef KV_DYNAMO_PROGRAM_H
 #define KV_DYNAMO_PROGRAM_H
@@ -74,6 +74,12 @@ struct kv_dynamo_target {
     uint32_t n_shared; /* the steps that it shares with the target before it, if they are sorted */
 };
 
+/* An attribute in the result of a SELECT. */
+struct kv_dynamo_column {
+    struct kv_slice name;
+    struct kv_dynamo_path path;
+};
+
 enum kv_dynamo_program_kind {
     KV_DYNAMO_PROGRAM_CONDITION,
     KV_DYNAMO_PROGRAM_UPDATE,
@@ -87,7 +93,8 @@ struct kv_dynamo_program {
     size_t n_code;
     struct kv_dynamo_target *targets; /* sorted and disjoint, except in a condition */
     size_t n_targets;
-    size_t height_max; /* of the stack */
+    const struct kv_dynamo_column *columns; /* of a SELECT: one for each target, sorted by name */
+    size_t height_max;                      /* of the stack */
 };
 
 /* A program in the making. */
@@ -117,6 +124,11 @@ void kv_dynamo_emit_value(struct kv_dynamo_builder *builder, const struct kv_dyn
 void kv_dynamo_emit(struct kv_dynamo_builder *builder, enum kv_dynamo_op op, uint32_t n_operands);
 /* Checks the whole program, and returns it. NULL also if nothing was emitted. */
 const struct kv_dynamo_program *kv_dynamo_build(struct kv_dynamo_builder *builder);
+
+/* expression.c. Takes an instruction up to KV_DYNAMO_OP_BEGINS_WITH. Returns false, without an
+ * error, unless it relates one top-level attribute to values. */
+bool kv_dynamo_key_term_of(const struct kv_dynamo_instruction *relation,
+                           struct kv_dynamo_key_term *ret_term);
 
 /* parse.c */
 void kv_dynamo_parse(struct kv_dynamo_builder *builder,

@@ -245,11 +245,33 @@ static const struct kv_dynamo_value *keep_targets(struct kv_dynamo_work *work,
     return finish(&editor);
 }
 
+static const struct kv_dynamo_value *keep_columns(struct kv_dynamo_work *work,
+                                                  const struct kv_dynamo_program *program,
+                                                  const struct kv_dynamo_value *item)
+{
+    struct kv_dynamo_value *elements = kv_dynamo_alloc(work, program->n_targets, sizeof *elements);
+    struct kv_dynamo_value row = {.type = KV_DYNAMO_M, .elements = elements};
+
+    for (size_t i = 0; elements && i < program->n_targets; i++) {
+        const struct kv_dynamo_value *value =
+            kv_dynamo_resolve(work, item, program->columns[i].path);
+
+        if (value) {
+            elements[row.count] = *value;
+            elements[row.count++].name = program->columns[i].name;
+        }
+    }
+    return kv_dynamo_value_new(work, row);
+}
+
 const struct kv_dynamo_value *kv_dynamo_project(struct kv_dynamo_work *work,
                                                 const struct kv_dynamo_program *projection,
                                                 const struct kv_dynamo_value *item)
 {
-    return projection ? keep_targets(work, projection, item) : item;
+    if (!projection) {
+        return item;
+    }
+    return (projection->columns ? keep_columns : keep_targets)(work, projection, item);
 }
 
 /* Amazon applies the same paths to both items, also where a removal has moved a list's elements. */
