@@ -37,7 +37,6 @@ struct call {
     enum fault fault;
     unsigned fault_step, step;
     Kv__Request *command;
-    uint64_t tag;
     int64_t wake_ms; /* 0: it does not sleep */
     int64_t held_bytes;
     bool has_answer;
@@ -57,9 +56,21 @@ static void host_submit(struct kv_net_call *base, uint64_t tag, const Kv__Reques
 {
     struct call *call = (struct call *)base;
 
+    /* The task ignores the answer to such a command, and a watch may be refused. */
+    if (tag != 0) {
+        if (request->command_case != KV__REQUEST__COMMAND_WATCH) {
+            kv__reply__free_unpacked(etcd_rig_execute(call->world->rig, request), NULL);
+        }
+        base->commands--;
+        return;
+    }
     KV_ASSERT(base->commands == 1);
     call->command = etcd_rig_copy(&request->base);
-    call->tag = tag;
+}
+
+static void host_cancel(struct kv_net_call *base, uint64_t tag)
+{
+    KV_ASSERT(base->commands == 0 && tag != 0);
 }
 
 static void host_sleep(struct kv_net_call *base, uint64_t delay_ms)
@@ -148,7 +159,7 @@ static void answer_command(struct call *call, enum fault fault)
     }
     kv__request__free_unpacked(call->command, NULL);
     call->command = NULL;
-    kv_call_reply(&call->call, call->tag, reply && fault != UNKNOWN ? reply : &failure);
+    kv_call_reply(&call->call, 0, reply && fault != UNKNOWN ? reply : &failure);
     kv__reply__free_unpacked(reply, NULL);
 }
 
@@ -214,6 +225,7 @@ static const struct kv_call_method *method_of(struct kv_slice name)
 static void begin_call(struct call *call, struct kv_slice name, struct input body)
 {
     static const struct kv_call_host host = {.submit = host_submit,
+                                             .cancel = host_cancel,
                                              .sleep = host_sleep,
                                              .rouse = host_rouse,
                                              .send_large = host_send_large,
@@ -363,11 +375,13 @@ static void run_line(struct world *world, struct input line)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct etcd_rig *rig = etcd_rig_open();
+    struct kv_dynamo_turns turns = {0};
     const struct kv_dynamo_service_options options = {.prefix = kv_slice_str("d/"),
                                                       .calls_max = CALLS_MAX - 1,
                                                       .now_ns = now_ns,
                                                       .unix_ms = unix_ms,
-                                                      .arg = rig};
+                                                      .arg = rig,
+                                                      .turns = &turns};
     struct world world = {.rig = rig, .origin = {kv_dynamo_service_open(&options), "local"}};
     struct input input = {data, size};
 

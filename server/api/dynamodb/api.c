@@ -40,7 +40,8 @@ static size_t calls_max(void)
            KV_DYNAMO_CALL_BYTES;
 }
 
-struct kv_dynamo_service *kv_dynamo_open_service(struct kv_server *server, uint64_t seed)
+struct kv_dynamo_service *
+kv_dynamo_open_service(struct kv_server *server, struct kv_net_thread *thread, uint64_t seed)
 {
     const struct kv_config *config = server->options.config;
 
@@ -53,6 +54,8 @@ struct kv_dynamo_service *kv_dynamo_open_service(struct kv_server *server, uint6
         .now_ns = now_ns,
         .unix_ms = unix_ms,
         .arg = server,
+        .turns = &kv_dynamo_shared_of(server)->turns,
+        .thread = thread,
     });
 }
 
@@ -63,7 +66,7 @@ struct kv_dynamo_thread *kv_dynamo_thread_of(struct kv_net_thread *thread)
 
     if (!state->service && kv_crypto_random(seeds, sizeof seeds) == 0) {
         state->request_id[0] = seeds[0];
-        state->service = kv_dynamo_open_service(thread->server, seeds[1]);
+        state->service = kv_dynamo_open_service(thread->server, thread, seeds[1]);
     }
     return state->service ? state : NULL;
 }
@@ -72,9 +75,22 @@ static void turn(struct kv_net_thread *thread)
 {
     struct kv_dynamo_service *service = state_of(thread)->service;
 
+    if (service && kv_dynamo_shared_of(thread->server)->turns.has_called) {
+        kv_dynamo_turns_resume(service);
+    }
     if (service && (kv_budget_is_idle() || kv_budget_is_tight())) {
         kv_dynamo_service_trim(service);
     }
+}
+
+static void core_turn(struct kv_server *server)
+{
+    struct kv_dynamo_turns *turns = &kv_dynamo_shared_of(server)->turns;
+
+    if (turns->has_called) {
+        kv_dynamo_turns_wake(turns, server->threads);
+    }
+    kv_dynamo_keeper_turn(server);
 }
 
 static void close_all(struct kv_server *server)
@@ -86,6 +102,7 @@ static void close_all(struct kv_server *server)
         kv_dynamo_service_close(state->service);
         kv_crypto_cleanse(&state->keys, sizeof state->keys);
     }
+    kv_dynamo_threads_close(server);
 }
 
 /* ---------------------------------------------------------------- metrics */
@@ -154,10 +171,11 @@ const struct kv_api kv_api_dynamodb = {
     .is_home_only = true,
     .off_message = "this is HTTP, and the option protocols lacks etcd and dynamodb",
     .route = &kv_dynamo_route,
-    .server_bytes = sizeof(struct kv_dynamo_core),
+    .server_bytes = sizeof(struct kv_dynamo_shared),
     .thread_bytes = sizeof(struct kv_dynamo_thread),
+    .open = kv_dynamo_threads_open,
     .close = close_all,
-    .core_turn = kv_dynamo_keeper_turn,
+    .core_turn = core_turn,
     .turn = turn,
     .metrics = add_metrics,
 };

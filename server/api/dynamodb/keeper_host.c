@@ -28,7 +28,7 @@ struct kv_dynamo_keeper_host {
 
 static struct kv_dynamo_core *core_of(const struct kv_server *server)
 {
-    return kv_api_server_state(server, &kv_api_dynamodb);
+    return &kv_dynamo_shared_of(server)->core;
 }
 
 /* ---------------------------------------------------------------- what the call asks for */
@@ -147,7 +147,7 @@ static struct kv_dynamo_keeper_host *open_host(struct kv_server *server)
 {
     struct kv_dynamo_keeper_host *host = calloc(1, sizeof *host);
 
-    if (!host || !(host->keeper.origin.service = kv_dynamo_open_service(server, 0))) {
+    if (!host || !(host->keeper.origin.service = kv_dynamo_open_service(server, NULL, 0))) {
         free(host);
         return NULL;
     }

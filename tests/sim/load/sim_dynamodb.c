@@ -60,6 +60,7 @@ struct client {
 /* One life of a node. */
 struct server {
     struct kv_dynamo_origin origin; /* without a service until the first call */
+    struct kv_dynamo_turns turns;
     const struct sim_node *node;
     uint64_t incarnation;
     uint64_t skew_ms;
@@ -537,8 +538,10 @@ static struct server *server_of(const struct client *client)
                                                           .seed = (uint64_t)pick(client, INT32_MAX),
                                                           .now_ns = now_ns,
                                                           .unix_ms = unix_ms,
-                                                          .arg = server};
+                                                          .arg = server,
+                                                          .turns = &server->turns};
 
+        server->turns = (struct kv_dynamo_turns){.seed = options.seed};
         server->node = &client->sim->nodes[client->node];
         server->incarnation = server->node->incarnation;
         server->skew_ms = (uint64_t)pick(client, SKEW_MS);

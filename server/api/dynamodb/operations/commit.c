@@ -8,6 +8,7 @@
 
 enum {
     TOKEN_TTL_MS = 10 * 60 * 1000,
+    LOSSES_AS_FOLLOWER = 2,
     /* Of keys and values in a Txn with records. The rest is for its compares and counts. */
     RECORDED_BYTES_MAX = KV_REQUEST_BYTES_MAX - 512 * 1024,
 };
@@ -97,6 +98,7 @@ static bool read_items(struct kv_dynamo_write *write)
         const size_t n = kv_min_size(step, write->count - done);
         struct kv_dynamo_txn txn = {
             .task = write->task,
+            .from_revision = write->claim.revision,
             .reply_limit = n > 1 && !write->is_transaction ? KV_DYNAMO_PIECE_BYTES : 0};
 
         for (size_t i = 0; i < n; i++) {
@@ -212,8 +214,18 @@ add_entries(struct kv_dynamo_txn *txn, const struct kv_dynamo_action *action, ui
     }
 }
 
-static void
-add_action(struct kv_dynamo_txn *txn, const struct kv_dynamo_action *action, bool is_blind)
+/* All that a write does follows from the item's text, so equal texts are as good as equal
+ * revisions. */
+static void compare_row(struct kv_dynamo_txn *txn, const struct kv_dynamo_action *action)
+{
+    if (action->is_predicted && action->row.revision != 0) {
+        kv_dynamo_txn_if_equal(txn, action->key, action->row.value);
+    } else {
+        kv_dynamo_txn_if_unchanged(txn, action->key, action->row.revision);
+    }
+}
+
+static void add_action(struct kv_dynamo_txn *txn, struct kv_dynamo_action *action, bool is_blind)
 {
     const struct kv_slice text = text_of(txn->task, action->after);
     const uint64_t until_ms = kv_dynamo_until_ms(txn->task, action->use->table, action->after);
@@ -221,11 +233,15 @@ add_action(struct kv_dynamo_txn *txn, const struct kv_dynamo_action *action, boo
                                              action->row.expires == (until_ms != 0)
                                        : action->row.revision == 0;
 
+    action->text = action->verb == KV_DYNAMO_CHECK ? action->row.value : text;
     if (!is_blind) {
-        kv_dynamo_txn_if_unchanged(txn, action->key, action->row.revision);
+        compare_row(txn, action);
         if (is_same || action->verb == KV_DYNAMO_CHECK) {
             return;
         }
+    }
+    if (action->is_hot && !action->is_claimed) {
+        kv_dynamo_txn_if_unclaimed(txn, action);
     }
     if (action->after) {
         kv_dynamo_txn_put(txn, action->key, text, until_ms);
@@ -244,14 +260,11 @@ add_action(struct kv_dynamo_txn *txn, const struct kv_dynamo_action *action, boo
 
 static void add_token(struct kv_dynamo_txn *txn, const struct kv_dynamo_write *write)
 {
-    Kv__Put *put = kv_dynamo_txn_put(
-        txn, write->token_key, kv_slice_of(write->request_hash, sizeof write->request_hash), 0);
-
     kv_dynamo_txn_if_unchanged(txn, write->token_key, 0);
-    if (put) {
-        put->expiry_case = KV__PUT__EXPIRY_TTL_MS;
-        put->ttl_ms = kv_min_u64(TOKEN_TTL_MS, write->task->call->context->ttl_max_ms);
-    }
+    kv_dynamo_txn_put_for(txn,
+                          write->token_key,
+                          kv_slice_of(write->request_hash, sizeof write->request_hash),
+                          TOKEN_TTL_MS);
 }
 
 static void add_collection_count(struct kv_dynamo_txn *txn, const struct kv_dynamo_action *action)
@@ -273,6 +286,10 @@ static void evaluate(const struct kv_dynamo_write *write, struct kv_dynamo_actio
     kv_dynamo_swap_arenas(write->task);
     kv_arena_reset(&work->arena);
     parse_row(work, action);
+    if (action->is_predicted) {
+        action->row.expires =
+            kv_dynamo_until_ms(write->task, action->use->table, action->before) != 0;
+    }
     if (!write->is_repetition) {
         decide(work, action);
     }
@@ -288,7 +305,7 @@ static void evaluate(const struct kv_dynamo_write *write, struct kv_dynamo_actio
 static bool
 add_if_fits(struct kv_dynamo_txn *txn, struct kv_dynamo_write *write, size_t i, bool is_blind)
 {
-    const struct kv_dynamo_action *action = &write->actions[i];
+    struct kv_dynamo_action *action = &write->actions[i];
     const struct kv_dynamo_txn txn_before = *txn;
     const struct kv_dynamo_use use_before = *action->use;
 
@@ -337,6 +354,59 @@ static bool add_actions(struct kv_dynamo_txn *txn, struct kv_dynamo_write *write
     return !has_failure && kv_dynamo_ok(work);
 }
 
+/* Lets the next writer of the item begin, and runs the Txn. */
+static bool submit(struct kv_dynamo_txn *txn, struct kv_dynamo_write *write)
+{
+    struct kv_dynamo_task *task = write->task;
+    const struct kv_dynamo_action *queued = write->queued;
+
+    txn->is_auxiliary = !txn->writes;
+    if (queued && kv_dynamo_ok(&task->work)) {
+        if (!txn->writes && (task->turn.follows_writes || write->claim.revision != 0)) {
+            kv_dynamo_txn_through_log(txn, queued);
+        }
+        if (kv_dynamo_pass_turn(task, queued->text, txn->writes) && txn->writes) {
+            kv_dynamo_txn_unclaim(txn, queued);
+        }
+    }
+    if (kv_dynamo_txn_run(txn)) {
+        return true;
+    }
+    write->has_lost = kv_dynamo_ok(&task->work);
+    return kv_dynamo_again(
+        task, KV_DYNAMO_THROTTLING, "Other writes keep changing the item: try again");
+}
+
+/* Ends a write that changes nothing. Items that it has read have had their moment at the read. A
+ * prediction must be compared, also if it has caused an error. */
+static bool leave_unchanged(struct kv_dynamo_write *write)
+{
+    struct kv_dynamo_task *task = write->task;
+    const enum kv_dynamo_error error = task->work.error;
+    struct kv_dynamo_txn txn = {.task = task};
+
+    if (!write->queued) {
+        return error == KV_DYNAMO_OK;
+    }
+    write->queued->text = write->queued->row.value;
+    if (!task->turn.follows && write->claim.revision == 0) {
+        (void)kv_dynamo_pass_turn(task, write->queued->text, false);
+        return error == KV_DYNAMO_OK;
+    }
+    /* The message stays unless another error replaces it. */
+    task->work.error = KV_DYNAMO_OK;
+    for (size_t i = 0; i < write->count; i++) {
+        compare_row(&txn, &write->actions[i]);
+    }
+    if (write->token_key.size > 0) {
+        kv_dynamo_txn_if_unchanged(&txn, write->token_key, 0);
+    }
+    if (submit(&txn, write)) {
+        task->work.error = error;
+    }
+    return kv_dynamo_ok(&task->work);
+}
+
 static bool write_all(struct kv_dynamo_write *write, bool is_blind)
 {
     struct kv_dynamo_txn txn = {.task = write->task,
@@ -344,8 +414,12 @@ static bool write_all(struct kv_dynamo_write *write, bool is_blind)
     const bool may_write = add_actions(&txn, write, is_blind);
     size_t next_count;
 
-    if (!may_write || write->is_repetition) {
+    if (write->is_repetition || (is_blind && !may_write)) {
         return may_write;
+    }
+    if (!may_write) {
+        leave_unchanged(write);
+        return false;
     }
     if (write->token_key.size > 0) {
         add_token(&txn, write);
@@ -356,13 +430,11 @@ static bool write_all(struct kv_dynamo_write *write, bool is_blind)
             add_collection_count(&txn, &write->actions[i]);
         }
     }
-    /* One item that stays as it is has had its moment at the read. */
     if (txn.n_operations == 0 && write->count == 1) {
-        return kv_dynamo_ok(&write->task->work);
+        return leave_unchanged(write);
     }
-    if (!kv_dynamo_txn_run(&txn)) {
-        return kv_dynamo_again(
-            write->task, KV_DYNAMO_THROTTLING, "Other writes keep changing the item: try again");
+    if (!submit(&txn, write)) {
+        return false;
     }
     if (txn.wants_previous) {
         write->actions->row = *txn.results->rows;
@@ -392,17 +464,98 @@ static bool can_be_blind(const struct kv_dynamo_write *write)
     return is_blind;
 }
 
+/* ---------------------------------------------------------------- among other writers */
+
+/* Marks the hot items of a write, and returns the hottest. */
+static struct kv_dynamo_action *find_hottest(struct kv_dynamo_write *write,
+                                             struct kv_dynamo_heat *ret_heat)
+{
+    struct kv_dynamo_action *hottest = NULL;
+
+    *ret_heat = (struct kv_dynamo_heat){0};
+    for (size_t i = 0; i < write->count; i++) {
+        struct kv_dynamo_action *action = &write->actions[i];
+        struct kv_dynamo_heat heat;
+
+        /* Checks of one item do not conflict with each other. */
+        if (action->verb == KV_DYNAMO_CHECK && write->task->n_losses == 0) {
+            continue;
+        }
+        heat = kv_dynamo_note_write(write->task, action->key);
+        action->is_hot = heat.n_writes > 0 || heat.has_rivals || write->task->n_losses > 0;
+        if (!hottest ||
+            (heat.has_rivals != ret_heat->has_rivals ? heat.has_rivals
+                                                     : heat.n_writes > ret_heat->n_writes)) {
+            hottest = action;
+            *ret_heat = heat;
+        }
+    }
+    return hottest;
+}
+
+/* Waits for the write's turn, if it needs one, and gives each action its row. */
+static bool prepare(struct kv_dynamo_write *write, bool is_blind)
+{
+    struct kv_dynamo_task *task = write->task;
+    const struct kv_arena mark = task->work.arena;
+    const bool reads_more = !is_blind && (write->count > 1 || write->token_key.size > 0);
+    struct kv_dynamo_heat heat;
+    struct kv_dynamo_action *hottest = find_hottest(write, &heat);
+    bool may_follow;
+
+    if (!hottest || (!heat.has_rivals && task->n_losses == 0 && (is_blind || write->count > 1))) {
+        return is_blind || read_items(write);
+    }
+    /* Only one item is predicted, and only the first write of a round claims all its items. */
+    may_follow = hottest->verb != KV_DYNAMO_CHECK && (heat.has_rivals || !reads_more) &&
+                 (write->count == 1 || task->n_losses < LOSSES_AS_FOLLOWER);
+    if (may_follow && reads_more && (!read_items(write) || write->is_repetition)) {
+        return kv_dynamo_ok(&task->work);
+    }
+    kv_dynamo_take_turn(task, heat.hash, may_follow);
+    write->queued = hottest;
+    hottest->is_claimed = task->turn.is_in_round;
+    if (task->turn.follows) {
+        hottest->is_predicted = !is_blind;
+        if (hottest->is_predicted) {
+            hottest->row =
+                (struct kv_dynamo_row){.key = hottest->key,
+                                       .value = task->turn.predicted,
+                                       .revision = task->turn.predicted.size > 0 ? -1 : 0};
+        }
+        return kv_dynamo_ok(&task->work);
+    }
+    kv_arena_rewind(&task->work.arena, &mark);
+    if (task->turn.is_in_round) {
+        kv_dynamo_claim(write);
+    }
+    return is_blind ? kv_dynamo_ok(&task->work) : read_items(write);
+}
+
+static enum kv_dynamo_outcome outcome_of(const struct kv_dynamo_write *write)
+{
+    if (!kv_dynamo_ok(&write->task->work)) {
+        return write->has_lost ? KV_DYNAMO_LOST : KV_DYNAMO_FAILED;
+    }
+    return write->claim.has_waited && write->task->has_written ? KV_DYNAMO_DONE_AMONG_CLAIMS
+                                                               : KV_DYNAMO_DONE;
+}
+
 bool kv_dynamo_commit(struct kv_dynamo_write *write)
 {
-    bool is_blind;
+    bool is_blind, is_done;
 
     if (!kv_dynamo_ok(&write->task->work)) {
         return false;
     }
     write->wants_before = write->wants_before || write->task->capacity != KV_DYNAMO_NO_CAPACITY;
     is_blind = can_be_blind(write);
-    if (write->count == 1) {
-        kv_dynamo_take_turn(write->task, write->actions->key, is_blind);
+    is_done = prepare(write, is_blind) && write_all(write, is_blind);
+    /* The last write of the round has ended the claim sooner, unless it has failed. */
+    if (write->claim.revision != 0) {
+        kv_dynamo_txn_post(&write->claim.release);
     }
-    return (is_blind || read_items(write)) && write_all(write, is_blind);
+    kv_dynamo_end_turn(write->task, outcome_of(write));
+    write->task->n_losses += write->has_lost;
+    return is_done;
 }

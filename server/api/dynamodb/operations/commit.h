@@ -17,6 +17,12 @@ struct kv_dynamo_action {
     bool shows_failed_item;
     bool wants_collection;
 
+    /* Of commit.c. */
+    bool is_hot;          /* its item may have claims */
+    bool is_claimed;      /* by this node */
+    bool is_predicted;    /* its row is, and has no real revision */
+    struct kv_slice text; /* of `after` */
+
     /* Results. */
     struct kv_dynamo_row row;
     const struct kv_dynamo_value *before,
@@ -24,6 +30,12 @@ struct kv_dynamo_action {
     enum kv_dynamo_error failure; /* of the condition; in a transaction, also of the update */
     struct kv_slice message;
     uint64_t collection_bytes; /* of its partition, if all items there are as large as this one */
+};
+
+struct kv_dynamo_claim {
+    int64_t revision; /* 0: none was made */
+    bool has_waited;
+    struct kv_dynamo_txn release;
 };
 
 struct kv_dynamo_write {
@@ -36,6 +48,11 @@ struct kv_dynamo_write {
     uint8_t request_hash[8];
     size_t n_left; /* result: the actions of a batch after `count`, whose records did not fit */
     bool is_repetition; /* result: the token was known */
+
+    /* Of commit.c. */
+    struct kv_dynamo_action *queued; /* in the queue of whose item the task is, or NULL */
+    struct kv_dynamo_claim claim;
+    bool has_lost;
 };
 
 /* Refuses an item that is too large, or has a wrong key for an index. */
@@ -45,5 +62,13 @@ void kv_dynamo_check_item(struct kv_dynamo_work *work,
 /* Does all actions or none, but may lower the count of a batch. False without an error: an action
  * has a `failure`. */
 bool kv_dynamo_commit(struct kv_dynamo_write *write);
+
+/* --- claims.c --- */
+/* Claims the hot items of a write, and waits for older claims. */
+void kv_dynamo_claim(struct kv_dynamo_write *write);
+void kv_dynamo_txn_if_unclaimed(struct kv_dynamo_txn *txn, const struct kv_dynamo_action *action);
+void kv_dynamo_txn_unclaim(struct kv_dynamo_txn *txn, const struct kv_dynamo_action *action);
+/* Deletes a key that never exists, so that the Txn runs after the writes submitted before it. */
+void kv_dynamo_txn_through_log(struct kv_dynamo_txn *txn, const struct kv_dynamo_action *action);
 
 #endif

@@ -9,6 +9,7 @@
      .has_large_values = true,      \
      .body = begin,                 \
      .reply = kv_dynamo_task_reply, \
+     .item = kv_dynamo_task_item,   \
      .wake = kv_dynamo_task_wake,   \
      .abort = kv_call_rouse,        \
      .deinit = kv_dynamo_task_end},

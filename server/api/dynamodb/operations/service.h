@@ -8,6 +8,7 @@
 #define KV_DYNAMO_SERVICE_H
 
 #include "server/api/dynamodb/documents/work.h"
+#include "server/api/dynamodb/operations/turns.h"
 #include "server/net/calls/call.h"
 
 enum {
@@ -16,7 +17,7 @@ enum {
     KV_DYNAMO_REGION_BYTES = 64
 };
 
-/* What the calls of one thread share: definitions, queues of writers, and stacks. */
+/* What the calls of one thread share: definitions and stacks. */
 struct kv_dynamo_service;
 
 struct kv_dynamo_service_options {
@@ -28,6 +29,8 @@ struct kv_dynamo_service_options {
     uint64_t (*now_ns)(void *arg); /* monotonic */
     uint64_t (*unix_ms)(void *arg);
     void *arg;
+    struct kv_dynamo_turns *turns; /* borrowed: of the node */
+    void *thread;                  /* for turns->threads */
 };
 
 /* The api_context of a call. It must live until the call has its body, or has ended. */

@@ -5,6 +5,7 @@
 #include "common/budget.h"
 #include "common/fiber.h"
 #include "common/math/min_max.h"
+#include "proto/bytes.h"
 #include "server/api/dynamodb/documents/gzip.h"
 #include "server/api/dynamodb/operations/jobs.h"
 #include "server/machine/state/retention.h"
@@ -20,7 +21,6 @@ enum {
     FIRST_BYTES = 1024,                    /* of a response; a spare task keeps so much text */
     RESPONSE_BYTES_MAX = 32 * 1024 * 1024, /* the largest page, and one more item */
     BACKOFF_DOUBLINGS = 6,
-    TURN_BACKOFF_DOUBLINGS = 1, /* one task of each thread competes, and others wait for it */
 };
 
 static struct kv_dynamo_task **task_of(struct kv_net_call *call)
@@ -147,6 +147,45 @@ void kv_dynamo_sleep(struct kv_dynamo_task *task, uint64_t delay_ms)
     is_wanted(task);
 }
 
+static void submit(struct kv_net_call *call, uint64_t tag, const Kv__Request *command)
+{
+    Kv__Request request = *command;
+
+    request.is_short = call->context->machine_version >= KV_SHORT_HISTORY_VERSION;
+    kv_call_submit(call, tag, &request);
+}
+
+void kv_dynamo_post(struct kv_dynamo_task *task, const Kv__Request *command)
+{
+    const unsigned steps = kv_fiber_allow(0);
+
+    submit(task->call, ++task->n_posted, command);
+    (void)kv_fiber_allow(steps);
+}
+
+void kv_dynamo_await_change(struct kv_dynamo_task *task,
+                            struct kv_slice key,
+                            int64_t revision,
+                            uint64_t delay_ms)
+{
+    Kv__Request request = KV__REQUEST__INIT;
+    Kv__KeyRange range = KV__KEY_RANGE__INIT;
+    Kv__Watch watch = KV__WATCH__INIT;
+
+    range.start = kv_proto_of_slice(key);
+    watch.range = &range;
+    watch.start_revision = revision + 1;
+    watch.keys_only = true;
+    watch.credit = UINT64_MAX;
+    request.command_case = KV__REQUEST__COMMAND_WATCH;
+    request.watch = &watch;
+    if (is_wanted(task)) {
+        kv_dynamo_post(task, &request);
+        kv_dynamo_sleep(task, delay_ms);
+        kv_call_cancel(task->call, task->n_posted);
+    }
+}
+
 /* A slice begins at the first look at the clock, which most requests never need. */
 static void pause_if_due(void *arg)
 {
@@ -224,11 +263,11 @@ static void run_operation(struct kv_dynamo_task *task)
         }
         help_job(task);
         kv_dynamo_start_over(task, &mark);
-        if (n > 0) {
-            const unsigned most =
-                kv_dlink_is_linked(&task->turn_link) ? TURN_BACKOFF_DOUBLINGS : BACKOFF_DOUBLINGS;
-
-            kv_dynamo_sleep(task, 1 + kv_dynamo_random(task) % (1U << kv_min_u64(n, most)));
+        /* After a lost write, the queue of the item does the waiting. */
+        if (n > task->n_losses) {
+            kv_dynamo_sleep(task,
+                            1 + kv_dynamo_random(task) %
+                                    (1U << kv_min_u64(n - task->n_losses, BACKOFF_DOUBLINGS)));
         }
     }
 }
@@ -298,7 +337,6 @@ void kv_dynamo_task_wake(struct kv_net_call *call)
     task->slice_end_ns = 0;
     kv_fiber_run(task->fiber);
     if (kv_fiber_is_paused(task->fiber) && task->wish == KV_DYNAMO_RESPOND) {
-        kv_dynamo_end_turn(task);
         task->has_responded = true;
         respond(call, &task->out, task->work.error);
         kv_fiber_run(task->fiber);
@@ -306,10 +344,7 @@ void kv_dynamo_task_wake(struct kv_net_call *call)
     if (!kv_fiber_is_paused(task->fiber)) {
         kv_dynamo_task_end(call);
     } else if (task->wish == KV_DYNAMO_SUBMIT) {
-        Kv__Request request = *task->command;
-
-        request.is_short = call->context->machine_version >= KV_SHORT_HISTORY_VERSION;
-        kv_call_submit(call, 0, &request);
+        submit(call, 0, task->command);
     } else {
         kv_call_sleep(call, task->sleep_ms);
     }
@@ -317,9 +352,18 @@ void kv_dynamo_task_wake(struct kv_net_call *call)
 
 void kv_dynamo_task_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply)
 {
+    if (tag == 0) {
+        (*task_of(call))->reply = reply;
+        kv_dynamo_task_wake(call);
+    }
+}
+
+void kv_dynamo_task_item(struct kv_net_call *call, uint64_t tag, const Kv__StreamItem *item)
+{
     (void)tag;
-    (*task_of(call))->reply = reply;
-    kv_dynamo_task_wake(call);
+    if (item->item_case == KV__STREAM_ITEM__ITEM_WATCH && item->watch->n_events > 0) {
+        kv_call_rouse(call);
+    }
 }
 
 /* ---------------------------------------------------------------- life */
@@ -391,6 +435,7 @@ void kv_dynamo_task_begin(struct kv_net_call *call,
     task->deadline_ns = kv_dynamo_now_ns(task) + KV_DYNAMO_PATIENCE_MS * UINT64_C(1000000);
     task->id = kv_dynamo_random(task);
     task->has_written = task->has_responded = false;
+    task->n_losses = 0;
     kv_dynamo_start_over(task, &task->work.arena);
     task->is_gzip = origin->is_gzip;
     task->body = kv_dynamo_copy(&task->work, body);
@@ -408,7 +453,7 @@ void kv_dynamo_task_end(struct kv_net_call *call)
     *task_of(call) = NULL;
     service = task->service;
     service->n_tasks--;
-    kv_dynamo_end_turn(task);
+    kv_dynamo_end_turn(task, KV_DYNAMO_FAILED);
     kv_dynamo_release_tables(task);
     kv_arena_deinit(&task->side);
     kv_buf_deinit(&task->response);

@@ -21,7 +21,6 @@ struct kv_dynamo_service {
     uint64_t n_randoms;
     size_t n_tasks, n_spare;
     struct kv_dlist spare;                         /* tasks without a call */
-    struct kv_dlist turns[KV_DYNAMO_CHAINS];       /* tasks, by the hash of their item */
     struct kv_dlist definitions[KV_DYNAMO_CHAINS]; /* by the hash of their name */
     size_t definition_bytes;
 };
@@ -46,9 +45,8 @@ struct kv_dynamo_task {
     bool is_again;
     bool has_written;
 
-    /* turns.c */
-    struct kv_dlink turn_link;
-    uint64_t turn_hash;
+    struct kv_dynamo_turn turn;
+    unsigned n_losses; /* runs in which a compare of its write has failed */
 
     /* task.c */
     void (*operation)(struct kv_dynamo_task *task);
@@ -61,6 +59,7 @@ struct kv_dynamo_task {
     const Kv__Request *command;
     const Kv__Reply *reply;
     uint64_t sleep_ms;
+    uint64_t n_posted; /* the tag of the last such command; an awaited one has 0 */
     bool has_responded;
     struct kv_dlink spare_link;
 };
@@ -72,6 +71,13 @@ const Kv__Reply *kv_dynamo_await(struct kv_dynamo_task *task, const Kv__Request 
 void kv_dynamo_proceed(void);
 /* May end early. */
 void kv_dynamo_sleep(struct kv_dynamo_task *task, uint64_t delay_ms);
+/* Submits a command whose answer does not matter, also after an error. */
+void kv_dynamo_post(struct kv_dynamo_task *task, const Kv__Request *command);
+/* A sleep that ends when the key changes after this revision. */
+void kv_dynamo_await_change(struct kv_dynamo_task *task,
+                            struct kv_slice key,
+                            int64_t revision,
+                            uint64_t delay_ms);
 /* Fails, so that the operation runs again. The client gets the error when patience has run out. */
 bool kv_dynamo_again(struct kv_dynamo_task *task, enum kv_dynamo_error error, const char *message);
 /* Forgets the error, the tables, and all memory since `mark`, a copy of the arena. */
@@ -100,17 +106,12 @@ static inline uint64_t kv_dynamo_unix_ms(const struct kv_dynamo_task *task)
     return task->service->options.unix_ms(task->service->options.arg);
 }
 
-/* --- turns.c --- */
-/* Waits for the earlier tasks of the thread that write this key. Keeps the turn until the response.
- * is_blind: the write cannot lose a race, so it begins no queue. */
-void kv_dynamo_take_turn(struct kv_dynamo_task *task, struct kv_slice key, bool is_blind);
-void kv_dynamo_end_turn(struct kv_dynamo_task *task);
-
 /* --- for service.c: the handlers of a method --- */
 void kv_dynamo_task_begin(struct kv_net_call *call,
                           struct kv_slice body,
                           void (*operation)(struct kv_dynamo_task *task));
 void kv_dynamo_task_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply);
+void kv_dynamo_task_item(struct kv_net_call *call, uint64_t tag, const Kv__StreamItem *item);
 void kv_dynamo_task_wake(struct kv_net_call *call);
 void kv_dynamo_task_end(struct kv_net_call *call);
 void kv_dynamo_tasks_trim(struct kv_dynamo_service *service);

@@ -1,5 +1,6 @@
 #include "server/api/dynamodb/operations/txn.h"
 
+#include "common/math/min_max.h"
 #include "proto/bytes.h"
 #include "server/api/dynamodb/operations/catalog.h"
 
@@ -48,7 +49,7 @@ static Kv__KeyRange range_of(struct kv_dynamo_span span)
     return range;
 }
 
-static void
+static Kv__Compare *
 compare_revision(struct kv_dynamo_txn *txn, struct kv_dynamo_span span, int64_t revision)
 {
     Kv__Compare **all = with_room(&txn->task->work, txn->compares, txn->n_compares);
@@ -63,12 +64,24 @@ compare_revision(struct kv_dynamo_txn *txn, struct kv_dynamo_span span, int64_t 
         one->compare.mod_revision = revision;
         all[txn->n_compares++] = &one->compare;
         txn->compares = all;
+        return &one->compare;
     }
+    return NULL;
 }
 
 void kv_dynamo_txn_if_unchanged(struct kv_dynamo_txn *txn, struct kv_slice key, int64_t revision)
 {
     compare_revision(txn, (struct kv_dynamo_span){.start = key}, revision);
+}
+
+void kv_dynamo_txn_if_equal(struct kv_dynamo_txn *txn, struct kv_slice key, struct kv_slice value)
+{
+    Kv__Compare *compare = compare_revision(txn, (struct kv_dynamo_span){.start = key}, 0);
+
+    if (compare) {
+        compare->operand_case = KV__COMPARE__OPERAND_VALUE;
+        compare->value = kv_proto_of_slice(value);
+    }
 }
 
 void kv_dynamo_txn_if_empty(struct kv_dynamo_txn *txn, struct kv_dynamo_span span)
@@ -125,6 +138,15 @@ void kv_dynamo_txn_first(struct kv_dynamo_txn *txn, struct kv_dynamo_span span)
     }
 }
 
+void kv_dynamo_txn_list(struct kv_dynamo_txn *txn, struct kv_dynamo_span span, uint64_t limit)
+{
+    Kv__Range *range = add_range(txn, span, limit);
+
+    if (range) {
+        range->keys_only = true;
+    }
+}
+
 void kv_dynamo_txn_follow(struct kv_dynamo_txn *txn, const struct kv_dynamo_row *rows, size_t count)
 {
     ProtobufCBinaryData *keys = kv_dynamo_alloc(&txn->task->work, count, sizeof *keys);
@@ -170,6 +192,19 @@ Kv__Put *kv_dynamo_txn_put(struct kv_dynamo_txn *txn,
     txn->bytes += key.size + value.size;
     txn->writes = true;
     return &one->put;
+}
+
+void kv_dynamo_txn_put_for(struct kv_dynamo_txn *txn,
+                           struct kv_slice key,
+                           struct kv_slice value,
+                           uint64_t ttl_ms)
+{
+    Kv__Put *put = kv_dynamo_txn_put(txn, key, value, 0);
+
+    if (put) {
+        put->expiry_case = KV__PUT__EXPIRY_TTL_MS;
+        put->ttl_ms = kv_min_u64(ttl_ms, txn->task->call->context->ttl_max_ms);
+    }
 }
 
 void kv_dynamo_txn_delete_some(struct kv_dynamo_txn *txn,
@@ -474,7 +509,7 @@ static bool take_reply(struct kv_dynamo_txn *txn, const Kv__Reply *reply)
         return false;
     }
     done = txn->n_compares > 0 ? reply->txn->replies[0]->txn : reply->txn;
-    task->has_written = task->has_written || (txn->writes && done->succeeded);
+    task->has_written = task->has_written || (txn->writes && !txn->is_auxiliary && done->succeeded);
     results = kv_dynamo_alloc(&task->work, done->n_replies, sizeof *results);
     for (size_t i = 0; results && i < done->n_replies; i++) {
         results[i] = result_of(&task->work, done->replies[i]);
@@ -504,13 +539,27 @@ bool kv_dynamo_txn_run(struct kv_dynamo_txn *txn)
     }
     message = message_of(&outer);
     message.reply_limit = txn->reply_limit;
-    request.serializable = txn->at_revision != 0;
+    request.serializable = txn->at_revision != 0 || txn->from_revision != 0;
     request.command_case = KV__REQUEST__COMMAND_TXN;
     request.txn = &message;
     reply = kv_dynamo_await(task, &request);
+    if (reply && reply->revision < txn->from_revision) {
+        request.serializable = false;
+        reply = kv_dynamo_await(task, &request);
+    }
     is_done = reply && take_reply(txn, reply);
     kv_dynamo_proceed();
     return is_done && kv_dynamo_ok(&task->work);
+}
+
+void kv_dynamo_txn_post(const struct kv_dynamo_txn *txn)
+{
+    Kv__Request request = KV__REQUEST__INIT;
+    Kv__Txn message = message_of(txn);
+
+    request.command_case = KV__REQUEST__COMMAND_TXN;
+    request.txn = &message;
+    kv_dynamo_post(txn->task, &request);
 }
 
 bool kv_dynamo_read_piece(struct kv_dynamo_task *task, struct kv_dynamo_piece *piece)

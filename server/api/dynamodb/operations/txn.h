@@ -57,6 +57,9 @@ struct kv_dynamo_txn {
     struct kv_dynamo_task *task;
     /* Not 0: reads see this revision, which the node has shown the task before. */
     int64_t at_revision;
+    /* Not 0: the node's own state may answer if it has this revision, of a write of the task. */
+    int64_t from_revision;
+    bool is_auxiliary;    /* it writes nothing that the client has asked for */
     uint64_t reply_limit; /* not 0: a larger reply is no error, but is_too_large */
     bool wants_previous;  /* rows, of puts and deletes */
 
@@ -75,6 +78,7 @@ struct kv_dynamo_txn {
 
 /* --- compares --- */
 void kv_dynamo_txn_if_unchanged(struct kv_dynamo_txn *txn, struct kv_slice key, int64_t revision);
+void kv_dynamo_txn_if_equal(struct kv_dynamo_txn *txn, struct kv_slice key, struct kv_slice value);
 void kv_dynamo_txn_if_empty(struct kv_dynamo_txn *txn, struct kv_dynamo_span span);
 
 /* --- operations --- */
@@ -86,12 +90,18 @@ void kv_dynamo_txn_follow(struct kv_dynamo_txn *txn,
                           size_t count);
 /* Finds the first key that the user may read, without its value. */
 void kv_dynamo_txn_first(struct kv_dynamo_txn *txn, struct kv_dynamo_span span);
+/* Finds keys without their values. */
+void kv_dynamo_txn_list(struct kv_dynamo_txn *txn, struct kv_dynamo_span span, uint64_t limit);
 void kv_dynamo_txn_count(struct kv_dynamo_txn *txn, struct kv_dynamo_span span);
 /* until_ms: Unix time, or 0 for no expiry. Returns the command, or NULL. */
 Kv__Put *kv_dynamo_txn_put(struct kv_dynamo_txn *txn,
                            struct kv_slice key,
                            struct kv_slice value,
                            uint64_t until_ms);
+void kv_dynamo_txn_put_for(struct kv_dynamo_txn *txn,
+                           struct kv_slice key,
+                           struct kv_slice value,
+                           uint64_t ttl_ms);
 void kv_dynamo_txn_delete(struct kv_dynamo_txn *txn, struct kv_slice key);
 void kv_dynamo_txn_delete_some(struct kv_dynamo_txn *txn,
                                struct kv_dynamo_span span,
@@ -119,6 +129,8 @@ void kv_dynamo_txn_nest(struct kv_dynamo_txn *txn,
 
 /* False without an error: a compare has failed, or is_too_large. */
 bool kv_dynamo_txn_run(struct kv_dynamo_txn *txn);
+/* Submits it as kv_dynamo_post() does, and compares no definition. */
+void kv_dynamo_txn_post(const struct kv_dynamo_txn *txn);
 
 /* A part of a span. */
 struct kv_dynamo_piece {
