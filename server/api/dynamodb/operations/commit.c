@@ -52,6 +52,16 @@ void kv_dynamo_check_item(struct kv_dynamo_work *work,
         if (is_maintained(order) && sets_key(action, order.index)) {
             kv_dynamo_entry_key(work, order, item, action->key, true);
         }
+        if (work->is_strict && order.index->is_local &&
+            kv_dynamo_attribute(item, order.index->schema.at[1].name) &&
+            bytes + kv_dynamo_item_bytes(kv_dynamo_projected(work, order, item)) >
+                KV_DYNAMO_ITEM_BYTES_MAX) {
+            kv_dynamo_refuse(work,
+                             "Item size has exceeded the maximum allowed size: an item and its "
+                             "projection into the local index %.*s have at most %d bytes together",
+                             KV_DYNAMO_SHOW(order.index->name),
+                             KV_DYNAMO_ITEM_BYTES_MAX);
+        }
     }
     kv_arena_rewind(&work->arena, &mark);
 }
