@@ -29,7 +29,8 @@ def test_the_commands_of_the_guide(node, tmp_path):
     page = (ROOT / "docs/guide/dynamodb.md").read_text()
     commands = "".join(re.findall(r"^```sh\n(.*?)^```$", page, re.MULTILINE | re.DOTALL))
     assert set(re.findall(r"\baws .*", commands)) == {
-        'aws dynamodb --endpoint-url http://127.0.0.1:4700 "$@"; }'}
+        f'aws {service} --endpoint-url http://127.0.0.1:4700 "$@"; }}'
+        for service in ("dynamodb", "dynamodbstreams")}
     ports = {"4700": node.ports["client"], "4703": node.ports["redis"]}
     commands = re.sub("|".join(ports), lambda found: str(ports[found[0]]), commands)
     exported = item(customer="bob", id=2)
@@ -40,7 +41,7 @@ def test_the_commands_of_the_guide(node, tmp_path):
                              f"PATH={Path(KVCTL).parent}:/usr/bin",
                              f"KVCTL_ENDPOINTS={node.endpoint()}", "bash", "-exc", commands)
     assert result.returncode == 0, result.stderr
-    assert re.search(r'"ACTIVE".*"19\.9".*orders has 2 items'
+    assert re.search(r'"ACTIVE".*"19\.9".*MODIFY\t19\.9\t25\n.*orders has 2 items'
                      r'.*"TableNames": \[\s*"orders".*\nOK\nNOPERM', result.stdout, re.DOTALL)
     with node.redis() as redis:
         redis.call("AUTH", "cache", (tmp_path / "cache.password").read_text().strip())

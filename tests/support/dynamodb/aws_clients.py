@@ -64,9 +64,9 @@ def run(endpoint, *command, keys=DUMMY_KEYS):
                           stdin=subprocess.DEVNULL, capture_output=True, timeout=4 * PATIENCE_S)
 
 
-def awscli(endpoint, *words, keys=DUMMY_KEYS, service="dynamodb"):
-    """Runs Debian's `aws SERVICE WORDS`. Returns the CompletedProcess."""
-    return run(endpoint, "/usr/bin/aws", service, *words, "--endpoint-url", url(endpoint),
+def awscli(endpoint, *words, keys=DUMMY_KEYS):
+    """Runs Debian's `aws dynamodb WORDS`. Returns the CompletedProcess."""
+    return run(endpoint, "/usr/bin/aws", "dynamodb", *words, "--endpoint-url", url(endpoint),
                keys=keys)
 
 
