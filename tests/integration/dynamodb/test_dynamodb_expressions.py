@@ -53,11 +53,10 @@ def test_an_update_that_only_removes_creates_no_item(db):
     table, key = db.create(), item(p="absent")
     with no_write(db):
         for update in ({"UpdateExpression": "REMOVE holder"}, change("DELETE a :v", v={1}),
-                       change("REMOVE b, c DELETE a :v", v={1})):
+                       change("REMOVE b.x, c[0] DELETE a :v", v={1})):
             assert table.call("UpdateItem", Key=key, ReturnValues="ALL_NEW", **update) == {}
             db.call("TransactWriteItems",
                     TransactItems=[action("Update", table, Key=key, **update)])
-        table.refuses(VALIDATION, "UpdateItem", "path", Key=key, UpdateExpression="REMOVE a.b")
     for p, update in {"none": {}, "empty": {"AttributeUpdates": {}},
                       "set": change("REMOVE a SET b = :v", v=1),
                       "add": change("REMOVE b ADD a :v", v=1)}.items():

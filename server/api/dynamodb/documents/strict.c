@@ -133,6 +133,12 @@ void kv_dynamo_strict_operators(struct kv_dynamo_builder *builder)
                               "this operator or function; operator: %s, first operand: %.*s",
                               kv_dynamo_op_name(at->op),
                               KV_DYNAMO_SHOW(at[-1].path.steps[0].name));
+        } else if (at->op == KV_DYNAMO_OP_LIST_APPEND &&
+                   (at[-1].op == at->op || (at - 1 - at[-1].span)->op == at->op)) {
+            kv_dynamo_invalid(builder,
+                              "The function is not allowed to be used this way in an expression; "
+                              "function: %s, as its own operand",
+                              kv_dynamo_op_name(at->op));
         }
     }
     if (count > OPERATORS_MAX) {

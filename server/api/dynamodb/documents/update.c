@@ -214,12 +214,9 @@ bool kv_dynamo_update_creates(const struct kv_dynamo_program *update)
     bool creates = !update;
 
     for (size_t i = 0; !creates && i < update->n_targets; i++) {
-        const struct kv_dynamo_target *target = &update->targets[i];
-        const enum kv_dynamo_op op = update->code[target->action].op;
+        const enum kv_dynamo_op op = update->code[update->targets[i].action].op;
 
-        /* A nested path has no parent in an absent item: kv_dynamo_update() refuses it. */
-        creates =
-            (op != KV_DYNAMO_OP_REMOVE && op != KV_DYNAMO_OP_DELETE) || target->path.count > 1;
+        creates = op != KV_DYNAMO_OP_REMOVE && op != KV_DYNAMO_OP_DELETE;
     }
     return creates;
 }

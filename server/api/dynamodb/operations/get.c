@@ -149,8 +149,11 @@ void kv_dynamo_get_transaction(struct kv_dynamo_task *task)
                  kv_dynamo_object(
                      work, kv_dynamo_need(work, kv_dynamo_object(work, &list.at[i]), "Get")));
         gets[i].weight = KV_DYNAMO_TRANSACTIONAL;
+        kv_dynamo_cancel_for_key(task, i, list.count);
     }
-    kv_dynamo_answer_gets(task, gets, list.count);
+    if (kv_dynamo_ok(work)) {
+        kv_dynamo_answer_gets(task, gets, list.count);
+    }
 }
 
 /* ---------------------------------------------------------------- batches */

@@ -99,6 +99,9 @@ struct kv_slice kv_dynamo_read_token(struct kv_dynamo_task *task);
 void kv_dynamo_set_token(struct kv_dynamo_write *write,
                          struct kv_slice token,
                          const struct kv_dynamo_json *source);
+/* Follows the reading of each of the `count` parts of a transaction. With dynamodb-strict, turns
+ * the refusal of a key that does not match its schema into a cancellation. */
+void kv_dynamo_cancel_for_key(struct kv_dynamo_task *task, size_t position, size_t count);
 /* Writes the response of a transaction, by the result of kv_dynamo_commit(). */
 void kv_dynamo_answer_writes(const struct kv_dynamo_write *write, bool is_committed);
 

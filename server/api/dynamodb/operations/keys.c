@@ -5,6 +5,8 @@
 #include <string.h>
 #include <xxhash.h>
 
+#define MISMATCH "The provided key element does not match the schema"
+
 enum { ORDER_BYTES_MAX = 2, HASH_BYTES = 8, LENGTH_BYTES = 2 };
 
 _Static_assert(KV_DYNAMO_PREFIX_BYTES_MAX + KV_DYNAMO_NAME_BYTES_MAX + 1 + ORDER_BYTES_MAX +
@@ -148,8 +150,8 @@ bool kv_dynamo_check_key(struct kv_dynamo_work *work,
     }
     if (!value || value->type != key->type) {
         return kv_dynamo_refuse(work,
-                                "The provided key element does not match the schema of %.*s: %.*s "
-                                "must have type %s, and is %s",
+                                MISMATCH " of %.*s: %.*s "
+                                         "must have type %s, and is %s",
                                 KV_DYNAMO_SHOW(owner),
                                 KV_DYNAMO_SHOW(key->name),
                                 kv_dynamo_type_names[key->type],
@@ -360,6 +362,12 @@ struct kv_slice kv_dynamo_entry_key(struct kv_dynamo_work *work,
     return entry_key(work, order, item, item_key, is_new ? FIT_IF_PRESENT : ANY);
 }
 
+bool kv_dynamo_is_key_mismatch(const struct kv_dynamo_work *work)
+{
+    return work->error == KV_DYNAMO_VALIDATION &&
+           kv_slice_has_prefix(kv_slice_str(work->message), kv_slice_str(MISMATCH));
+}
+
 struct kv_slice kv_dynamo_exact_key(struct kv_dynamo_work *work,
                                     struct kv_dynamo_order order,
                                     const struct kv_dynamo_value *attributes)
@@ -371,10 +379,7 @@ struct kv_slice kv_dynamo_exact_key(struct kv_dynamo_work *work,
 
         if (!kv_dynamo_is_key(&order.table->schema, name) &&
             !kv_dynamo_is_key(kv_dynamo_schema_of(order), name)) {
-            kv_dynamo_refuse(
-                work,
-                "The provided key element does not match the schema: %.*s is no key attribute",
-                KV_DYNAMO_SHOW(name));
+            kv_dynamo_refuse(work, MISMATCH ": %.*s is no key attribute", KV_DYNAMO_SHOW(name));
         }
     }
     return order.index ? entry_key(work, order, attributes, key, REQUIRED) : key;

@@ -73,6 +73,8 @@ struct kv_slice kv_dynamo_item_key(struct kv_dynamo_work *work,
 struct kv_slice kv_dynamo_exact_key(struct kv_dynamo_work *work,
                                     struct kv_dynamo_order order,
                                     const struct kv_dynamo_value *attributes);
+/* Tells whether the error is a key attribute that is missing, unknown, or of the wrong type. */
+bool kv_dynamo_is_key_mismatch(const struct kv_dynamo_work *work);
 /* Returns the key of an item's entry. It is empty if the item is NULL, or does not fit the index.
  * is_new: an attribute that is present must fit. */
 struct kv_slice kv_dynamo_entry_key(struct kv_dynamo_work *work,

@@ -87,6 +87,12 @@ static void read_select(struct page *page, const struct kv_dynamo_json *json)
                          "all attributes",
                          KV_DYNAMO_SHOW(index->name));
     }
+    if (work->is_strict && is_global && page->weight == KV_DYNAMO_CONSISTENT) {
+        kv_dynamo_refuse(work,
+                         "Consistent reads are not supported on global secondary indexes: read "
+                         "%.*s without ConsistentRead",
+                         KV_DYNAMO_SHOW(index->name));
+    }
     for (size_t i = 0; is_global && (name = kv_dynamo_path_root(projection, i)); i++) {
         if (!kv_dynamo_is_projected(page->order, *name)) {
             kv_dynamo_refuse(work,
@@ -351,6 +357,14 @@ void kv_dynamo_query(struct kv_dynamo_task *task)
 
     if (!begin_page(&page, KV_DYNAMO_TAKES_QUERY)) {
         return;
+    }
+    if (task->work.is_strict && !page.order.index && page.order.table->schema.count == 1) {
+        page.limit = UINT64_MAX; /* so that the only item gives no LastEvaluatedKey */
+        if (kv_dynamo_find(task->request, "ExclusiveStartKey")) {
+            kv_dynamo_refuse(
+                &task->work,
+                "A Query of a table without a sort key cannot have an ExclusiveStartKey");
+        }
     }
     page.piece.span = kv_dynamo_key_condition(
         &task->work, page.order, page.expressions.key_terms, page.expressions.n_key_terms);

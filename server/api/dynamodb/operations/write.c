@@ -425,6 +425,28 @@ static void cancel(const struct kv_dynamo_write *write)
         (const char *)codes.data);
 }
 
+void kv_dynamo_cancel_for_key(struct kv_dynamo_task *task, size_t position, size_t count)
+{
+    struct kv_dynamo_work *work = &task->work;
+    struct kv_dynamo_write write = {.task = task, .count = count};
+
+    if (!work->is_strict || !kv_dynamo_is_key_mismatch(work)) {
+        return;
+    }
+    work->error = KV_DYNAMO_OK;
+    write.actions = kv_dynamo_alloc(work, count, sizeof *write.actions);
+    if (!write.actions) {
+        return;
+    }
+    memset(write.actions, 0, count * sizeof *write.actions);
+    write.actions[position].failure = KV_DYNAMO_VALIDATION;
+    write.actions[position].message = kv_dynamo_copy(work, kv_slice_str(work->message));
+    /* The schema may be stale, or of a table that the user may not read. */
+    if (kv_dynamo_confirm(task)) {
+        cancel(&write);
+    }
+}
+
 void kv_dynamo_answer_writes(const struct kv_dynamo_write *write, bool is_committed)
 {
     if (is_committed) {
@@ -459,6 +481,7 @@ void kv_dynamo_write_transaction(struct kv_dynamo_task *task)
                            verb == KV_DYNAMO_UPDATE ? "UpdateExpression" : "ConditionExpression");
         }
         read_action(&write, verb, object);
+        kv_dynamo_cancel_for_key(task, i, list.count);
     }
     kv_dynamo_set_token(&write, token, items);
     kv_dynamo_answer_writes(&write, kv_dynamo_commit(&write));
