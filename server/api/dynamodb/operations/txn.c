@@ -14,6 +14,7 @@ struct operation {
         Kv__Put put;
         Kv__Delete delete_;
         Kv__Txn txn;
+        Kv__StreamLoad load;
         Kv__StreamAdd append;
         Kv__StreamRange entries;
         Kv__StreamTrim trim;
@@ -229,6 +230,21 @@ void kv_dynamo_txn_delete_some(struct kv_dynamo_txn *txn,
 void kv_dynamo_txn_delete(struct kv_dynamo_txn *txn, struct kv_slice key)
 {
     kv_dynamo_txn_delete_some(txn, (struct kv_dynamo_span){.start = key}, 0);
+}
+
+void kv_dynamo_txn_create_stream(struct kv_dynamo_txn *txn, struct kv_slice key)
+{
+    Kv__StreamContent *content = kv_dynamo_alloc(&txn->task->work, 1, sizeof *content);
+    struct operation *one = add(txn, KV__REQUEST__COMMAND_STREAM_LOAD, (struct kv_dynamo_span){0});
+
+    if (content && one) {
+        kv__stream_content__init(content);
+        one->load = (Kv__StreamLoad)KV__STREAM_LOAD__INIT;
+        one->load.key = kv_proto_of_slice(key);
+        one->load.content = content;
+        one->load.replace = true;
+        txn->writes = true;
+    }
 }
 
 void kv_dynamo_txn_append(struct kv_dynamo_txn *txn,

@@ -106,6 +106,8 @@ void kv_dynamo_txn_delete(struct kv_dynamo_txn *txn, struct kv_slice key);
 void kv_dynamo_txn_delete_some(struct kv_dynamo_txn *txn,
                                struct kv_dynamo_span span,
                                uint64_t limit);
+/* Creates a stream key without entries. */
+void kv_dynamo_txn_create_stream(struct kv_dynamo_txn *txn, struct kv_slice key);
 /* Adds an entry with one field to a stream key. */
 void kv_dynamo_txn_append(struct kv_dynamo_txn *txn,
                           struct kv_slice key,

@@ -163,6 +163,8 @@ void kv_dynamo_txn_open_stream(struct kv_dynamo_txn *txn, struct kv_dynamo_table
         stream.key_names[i] = table->schema.at[i].name;
     }
     kv_dynamo_txn_if_unchanged(txn, stream.records_key, 0);
+    /* The first record may be of an expiry in a full store, which has no room for a new key. */
+    kv_dynamo_txn_create_stream(txn, stream.records_key);
     kv_dynamo_txn_put_head(txn, &stream);
 }
 

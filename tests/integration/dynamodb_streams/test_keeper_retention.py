@@ -1,0 +1,103 @@
+"""The keeper deletes the records that are older than dynamodb-stream-retention."""
+
+import os
+import time
+
+import pytest
+
+from dynamo import Dynamo, item
+from dynamo_cases import delete_table, set_ttl, stored
+from dynamo_streams import WITHOUT_STREAM, Stream, changes, number, with_stream
+from kvcluster import Cluster, kv, wait_until
+
+SHORT = "--dynamodb-stream-retention=1s"
+FULL, TRIMMED = "ItemCollectionSizeLimitExceededException", "TrimmedDataAccessException"
+
+
+@pytest.fixture
+def node(tmp_path):
+    with Cluster(tmp_path, nodes=1) as cluster:
+        yield cluster.leader()
+
+
+def restart(table, node, *options):
+    table.db.close()
+    assert node.terminate() == 0
+    node.start(*options)
+    node.cluster.wait_serving()
+
+
+def wait_trimmed(client, stream):
+    length = kv.StreamLen(key=stream.records_key.encode())
+
+    def is_empty():
+        reply = client.call(stream_len=length)
+        return reply.code == kv.OK and reply.stream_len.count == 0
+
+    wait_until(is_empty, "the records are deleted")
+
+
+def test_only_a_reader_that_has_missed_records_is_refused(node):
+    table = node.connect(Dynamo).create(with_stream())
+    began = time.time()
+    table.fill(item(p=p) for p in "abc")
+    stream = Stream.of(table)
+    numbers = [number(one) for one in stream.records()]
+    behind, current = (stream.iterator("AFTER_SEQUENCE_NUMBER", one) for one in numbers[1:])
+    restart(table, node, "--dynamodb-stream-retention=3s")
+    wait_trimmed(node, stream)
+    assert time.time() - began > 2.5
+    restart(table, node)
+    table.put(p="d")
+    stream.refuses(TRIMMED, "GetRecords", ShardIterator=behind)
+    stream.refuses(TRIMMED, "GetShardIterator", **stream.place("AT_SEQUENCE_NUMBER", numbers[2]))
+    assert stream.records(current) == stream.records()
+    assert changes(stream.records()) == [("INSERT", None, item(p="d"))]
+
+
+def test_closed_streams_are_deleted(node):
+    db = node.connect(Dynamo)
+    disabled, deleted = db.create(with_stream()), db.create(with_stream())
+    streams = [Stream.of(disabled), Stream.of(deleted)]
+    deleted.put(p="a")
+    disabled.call("UpdateTable", **WITHOUT_STREAM)
+    disabled.call("UpdateTable", **with_stream())
+    delete_table(deleted)
+    restart(deleted, node, SHORT)
+    for stream in streams:
+        wait_until(lambda: stream.ask("DescribeStream", StreamArn=stream.arn).error ==
+                   "ResourceNotFoundException", "the stream is deleted")
+    assert stored(deleted) == []
+    assert Stream.of(disabled).describe()["StreamStatus"] == "ENABLED"
+
+
+@pytest.mark.parametrize("limit", [("config", "set", "data-limit", "1MiB"),
+                                   ("quota", "set", "dynamodb/", "--bytes", "1MiB")])
+def test_a_shorter_retention_frees_a_full_store(node, limit):
+    table = node.connect(Dynamo).create(with_stream())
+    table.fill(item(p=str(i % 25), v=os.urandom(200)) for i in range(5000))
+    assert node.kvctl(*limit).returncode == node.kvctl("protect", "dynamodb/").returncode == 0
+    table.refuses(FULL, "PutItem", Stream.of(table).records_key, Item=item(p="a"))
+    restart(table, node, SHORT)
+    wait_until(lambda: table.ask("PutItem", Item=item(p="a")).status == 200, "there is room")
+    assert len(table.items()) == 26
+
+
+def test_the_keeper_needs_no_user_and_leaves_no_audit_line(node, tmp_path):
+    table = node.connect(Dynamo).create(with_stream())
+    set_ttl(table, True)
+    table.put(p="a", ends=round(time.time() + 2, 3))
+    stream, password = Stream.of(table), tmp_path / "password"
+    password.touch(0o600)
+    password.write_text("a long password for root")
+    node.kvctl("user", "add", "root", "--role", "root", "--new-password-file", str(password))
+    done = node.kvctl("--user", "root", "--password-file", str(password), "auth", "on")
+    assert done.returncode == 0, done
+    restart(table, node, SHORT, f"--audit-log={tmp_path / 'audit'}")
+    admin = node.admin()
+    info = kv.StreamInfo(key=stream.records_key.encode())
+    wait_until(lambda: admin.call(stream_info=info).stream_info.entries_added == 2, "the item goes")
+    wait_trimmed(admin, stream)
+    assert node.terminate() == 0
+    lines = (tmp_path / "audit").read_text()
+    assert "audit login" in lines and "command=txn" not in lines
