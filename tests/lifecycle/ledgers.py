@@ -84,6 +84,21 @@ def check_items(entries, stored, is_cache=False):
     assert not repeated, f"items were repeated: {repeated}"
 
 
+def check_records(entries, stored):
+    """Checks that a stream had one record for each stored item, and none for a refused item.
+
+    Entries: those of check_items, and `record N`."""
+    def numbers(word):
+        return [int(entry[1]) for entry in entries if entry[0] == word]
+
+    recorded = numbers("record")
+    assert len(recorded) == len(set(recorded)), "a record was repeated"
+    due = set(stored) & set(numbers("acknowledged")) & set(range(max(recorded, default=0)))
+    assert due <= set(recorded), f"items have no record: {sorted(due - set(recorded))}"
+    refused = set(recorded) & set(numbers("refused"))
+    assert not refused, f"refused items have a record: {sorted(refused)}"
+
+
 def check_watch(entries):
     """Checks that a watch of one key had each event once, and that it ended with its cluster.
 

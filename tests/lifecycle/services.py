@@ -13,6 +13,7 @@ import ended
 import ledgers
 import released
 from dynamo import Dynamo, Table
+from dynamo_streams import with_stream
 from kvcluster import BUILD, KVCTL, PATIENCE_S
 from pythoncase import kvd
 
@@ -21,6 +22,7 @@ PROGRAMS = pathlib.Path(__file__).parent / "clients"
 APP = "app/"
 CONFIG = APP + "config/"
 SETTING = CONFIG + "setting"
+WITH_STREAMS = released.Release("0.12.0", commit=None, machine_version=12)
 
 
 class Service:
@@ -193,6 +195,20 @@ class TableWriter(Writer):
             return [item["id"]["N"] for item in Table(db, self.name).items()]
 
 
+class StreamConsumer(TableWriter):
+    """Writes a table, and reads its stream at another node."""
+
+    progress = "record"
+
+    def prepare(self):
+        with self.connect() as db:
+            db.create({"TableName": self.name, **with_stream()}, id="N")
+
+    def check(self):
+        super().check()
+        ledgers.check_records(self.ledger.entries(), [*map(int, self.stored())])
+
+
 def of_api(life, kind, name, since, key=None):
     return kind(life, name, sys.executable, "-B", PROGRAMS / "apis.py", name, key or name,
                 since=since)
@@ -217,6 +233,7 @@ def common_services(life, node_package):
     yield of_api(life, Watcher, "etcd-watch", released.TENTH, SETTING)
     yield of_api(life, Writer, "etcd-writer", released.TENTH)
     yield of_api(life, TableWriter, "dynamodb-writer", released.ELEVENTH)
+    yield of_api(life, StreamConsumer, "dynamodb-consumer", WITH_STREAMS)
 
 
 def all_services(life, node_package):

@@ -14,6 +14,8 @@ ITEMS = functools.partial(ledgers.check_items, stored=[1, 2, 8]), (
     "acknowledged 6, refused 7, acknowledged 8, EVICTED")
 CACHE = functools.partial(ledgers.check_items, stored=[4], is_cache=True), (
     "acknowledged 1, EVICTED, acknowledged 2, refused 3, acknowledged 4")
+RECORDS = functools.partial(ledgers.check_records, stored=[1, 4, 5]), (
+    "acknowledged 1, record 1, refused 2, acknowledged 3, LOST, record 4, acknowledged 5")
 WATCH = ledgers.check_watch, (
     "read 5 1 a, event 7 2 b, event 9 3 c, LOST, read 900 2 b, SETTLED")
 VALUES = functools.partial(ledgers.check_values, written=["a", "b", "c", "b", "d"]), (
@@ -39,6 +41,9 @@ def entries(text):
     (ITEMS, "unknown 2", "refused 2", r"stored: \[2\]"),
     (CACHE, "EVICTED, ", "", r"lost: \[1, 2\]"),
     (CACHE, "refused 3", "acknowledged 3", r"lost: \[3\]"),
+    (RECORDS, "record 1, ", "", r"no record: \[1\]"),
+    (RECORDS, "record 4", "record 1", "repeated"),
+    (RECORDS, "record 4", "record 2", r"have a record: \[2\]"),
     (WATCH, "event 7 2 b, ", "", "lost after revision 5"),
     (WATCH, "event 9 3 c", "event 7 2 b", "repeated after revision 7"),
     (WATCH, "read 900 2 b", "event 900 4 d", "outlived"),

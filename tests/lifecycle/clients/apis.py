@@ -141,7 +141,31 @@ def dynamodb_writer(table):
                 (BotoCoreError, ClientError), is_refusal)
 
 
+def dynamodb_consumer(table):
+    """Follows one chain of iterators, while a thread writes."""
+    from aws_clients import boto
+    from botocore.exceptions import BotoCoreError, ClientError
+
+    streams = boto(f"https://{HOST}:{PORTS[1]}", verify=CA, service="dynamodbstreams",
+                   read_timeout=TIMEOUT_S, retries={"max_attempts": 0})
+    arn = streams.list_streams(TableName=table)["Streams"][0]["StreamArn"]
+    [shard] = streams.describe_stream(StreamArn=arn)["StreamDescription"]["Shards"]
+    iterator = streams.get_shard_iterator(StreamArn=arn, ShardId=shard["ShardId"],
+                                          ShardIteratorType="TRIM_HORIZON")["ShardIterator"]
+    threading.Thread(target=dynamodb_writer, args=[table], daemon=True).start()
+    while True:
+        time.sleep(PACE_S)
+        try:
+            page = streams.get_records(ShardIterator=iterator)
+        except (BotoCoreError, ClientError) as error:
+            note("unread", error)
+            continue
+        for record in page["Records"]:
+            note("record", record["dynamodb"]["NewImage"]["id"]["N"])
+        iterator = page["NextShardIterator"]
+
+
 ROLES = {"etcd-writer": etcd_writer, "etcd-watch": etcd_watch, "redis-cache": redis_cache,
          "redis-queue": redis_queue, "redis-cluster": redis_cluster,
-         "dynamodb-writer": dynamodb_writer}
+         "dynamodb-writer": dynamodb_writer, "dynamodb-consumer": dynamodb_consumer}
 ROLES[sys.argv[1]](sys.argv[2])
