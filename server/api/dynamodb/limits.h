@@ -18,7 +18,7 @@ enum {
     KV_DYNAMO_STATEMENT_DEPTH_MAX = 1024,
     /* AND multiplies the key conditions of a WHERE. This has room for Amazon's 50 partitions with
      * 100 sort keys each. Further conditions only filter. */
-    KV_DYNAMO_COMBINED_TERMS_MAX = 8192,
+    KV_DYNAMO_COMBINED_TERMS_MAX = 16384,
     KV_DYNAMO_BATCH_STATEMENTS_MAX = 25,
     /* What expressions may look at in one item, or in one page: this bounds their time. */
     KV_DYNAMO_LOOKED_BYTES_MAX = 16 * 1024 * 1024,

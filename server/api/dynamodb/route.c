@@ -332,7 +332,6 @@ static void refuse_operation(struct exchange *exchange, struct kv_slice target)
     } missing[] = {
         {"_20111205", "the API version 2011-12-05"},
         {"Kinesis", "Kinesis; give the table a StreamSpecification"},
-        {"Execute", "PartiQL"},
         {"Backup", "backups of a table; kvctl saves the whole cluster"},
         {"Restore", "backups of a table; kvctl saves the whole cluster"},
         {"Import", "import and export"},

@@ -56,7 +56,6 @@ def test_each_answer_has_amazons_fields(db, post):
     "DynamoDB_20120810.GetRecords": "this operation",
     "DynamoDB_20120810.EnableKinesisStreamingDestination": "Kinesis",
     "DynamoDB_20111205.GetItem": "the API version",
-    "DynamoDB_20120810.BatchExecuteStatement": "PartiQL",
     "DynamoDB_20120810.CreateBackup": "backups",
     "DynamoDB_20120810.RestoreTableToPointInTime": "backups",
     "DynamoDB_20120810.ImportTable": "import and export",

@@ -266,8 +266,7 @@ def test_continuous_backups_are_disabled(db, table):
 
 
 def test_unknown_operations(table, unchanged):
-    for operation in ("ExecuteStatement", "BatchExecuteStatement", "ExecuteTransaction",
-                      "CreateBackup", "RestoreTableToPointInTime", "ExportTableToPointInTime",
+    for operation in ("CreateBackup", "RestoreTableToPointInTime", "ExportTableToPointInTime",
                       "ImportTable", "CreateGlobalTable", "DescribeEndpoints", "SearchVectors",
                       "PutResourcePolicy", "getitem"):
         table.refuses("UnknownOperationException", operation, operation)

@@ -244,6 +244,11 @@ static uint32_t count_shared(struct kv_dynamo_path a, struct kv_dynamo_path b)
     return n;
 }
 
+bool kv_dynamo_paths_equal(struct kv_dynamo_path a, struct kv_dynamo_path b)
+{
+    return a.count == b.count && count_shared(a, b) == a.count;
+}
+
 static int compare_targets(const void *left, const void *right)
 {
     const struct kv_dynamo_path a = ((const struct kv_dynamo_target *)left)->path;

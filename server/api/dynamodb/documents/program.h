@@ -118,6 +118,7 @@ struct kv_dynamo_placeholders {
 
 /* program.c. Nothing is emitted after an error. */
 const char *kv_dynamo_op_name(enum kv_dynamo_op op);
+bool kv_dynamo_paths_equal(struct kv_dynamo_path a, struct kv_dynamo_path b);
 void kv_dynamo_emit_path(struct kv_dynamo_builder *builder, struct kv_dynamo_path path);
 void kv_dynamo_emit_value(struct kv_dynamo_builder *builder, const struct kv_dynamo_value *value);
 /* Emits an operator after its operands, and checks their number and types. */

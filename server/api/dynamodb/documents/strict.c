@@ -103,15 +103,8 @@ void kv_dynamo_strict_name(struct kv_dynamo_builder *builder, struct kv_slice na
 static bool are_same_path(const struct kv_dynamo_instruction *a,
                           const struct kv_dynamo_instruction *b)
 {
-    bool is_same =
-        a->op == KV_DYNAMO_OP_PATH && b->op == KV_DYNAMO_OP_PATH && a->path.count == b->path.count;
-
-    for (size_t i = 0; is_same && i < a->path.count; i++) {
-        is_same = a->path.steps[i].index == b->path.steps[i].index &&
-                  kv_slice_equal(a->path.steps[i].name, b->path.steps[i].name);
-        kv_dynamo_step_over(a->path.steps[i].name.size);
-    }
-    return is_same;
+    return a->op == KV_DYNAMO_OP_PATH && b->op == KV_DYNAMO_OP_PATH &&
+           kv_dynamo_paths_equal(a->path, b->path);
 }
 
 void kv_dynamo_strict_operators(struct kv_dynamo_builder *builder)

@@ -420,7 +420,9 @@ struct kv_slice kv_dynamo_put_selection(struct kv_dynamo_task *task,
         if (n == 0 && selection->after.size > 0) {
             pass(&page, selection->after, room);
         }
-        read_span(&page, room);
+        if (has_keys(page.piece.span)) {
+            read_span(&page, room);
+        }
     }
     kv_dynamo_confirm(task);
     kv_json_end_array(&task->out);

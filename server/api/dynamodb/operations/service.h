@@ -12,7 +12,7 @@
 #include "server/net/calls/call.h"
 
 enum {
-    KV_DYNAMO_METHOD_COUNT = 27,
+    KV_DYNAMO_METHOD_COUNT = 30,
     KV_DYNAMO_STREAM_METHOD_COUNT = 4, /* the last ones are those of DynamoDB Streams */
     KV_DYNAMO_REGION_BYTES = 64
 };

@@ -128,6 +128,9 @@ void kv_dynamo_tasks_trim(struct kv_dynamo_service *service);
     X(BatchWriteItem, write_batch)                 \
     X(TransactGetItems, get_transaction)           \
     X(TransactWriteItems, write_transaction)       \
+    X(ExecuteStatement, execute_statement)         \
+    X(BatchExecuteStatement, execute_batch)        \
+    X(ExecuteTransaction, execute_transaction)     \
     X(CreateTable, create_table)                   \
     X(DescribeTable, describe_table)               \
     X(ListTables, list_tables)                     \
