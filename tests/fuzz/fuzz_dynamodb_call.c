@@ -26,6 +26,7 @@ enum foreign {
     OVERWRITE = 'w',
     DELETE = 'd',
     MAKE_SET = 's',
+    ADD_ENTRY = 'x',  /* to a stream key */
     EXTEND_KEY = 'k', /* puts a key that has the bytes at its end */
     WAIT = 't',
     NARROW = 'n', /* N chooses a setting, which gets its lowest value */
@@ -315,6 +316,26 @@ spoil_key(struct etcd_rig *rig, enum foreign what, unsigned position, struct inp
     kv_buf_deinit(&key);
 }
 
+static void add_entry(struct etcd_rig *rig, unsigned position, struct input bytes)
+{
+    uint8_t event[] = "MODIFY";
+    ProtobufCBinaryData pair[] = {{sizeof event - 1, event},
+                                  {bytes.size, (uint8_t *)(uintptr_t)bytes.data}};
+    Kv__Request request = KV__REQUEST__INIT;
+    Kv__StreamAdd add = KV__STREAM_ADD__INIT;
+    struct kv_buf key;
+
+    kv_buf_init(&key, KV_LONG_KEY_BYTES_MAX);
+    find_key(rig, position, &key);
+    add.key = (ProtobufCBinaryData){key.size, key.data};
+    add.n_pairs = 2;
+    add.pairs = pair;
+    request.command_case = KV__REQUEST__COMMAND_STREAM_ADD;
+    request.stream_add = &add;
+    kv__reply__free_unpacked(etcd_rig_execute(rig, &request), NULL);
+    kv_buf_deinit(&key);
+}
+
 static void interfere(struct world *world, enum foreign what, unsigned number, struct input bytes)
 {
     static const struct {
@@ -333,6 +354,8 @@ static void interfere(struct world *world, enum foreign what, unsigned number, s
     } else if (what == NARROW) {
         number %= sizeof lowest / sizeof lowest[0];
         configure(world->rig, lowest[number].name, lowest[number].value);
+    } else if (what == ADD_ENTRY) {
+        add_entry(world->rig, number, bytes);
     } else {
         spoil_key(world->rig, what, number, bytes);
     }
