@@ -61,6 +61,13 @@ def log_index(table):
     return native(table.db, status=kv.Status()).status.commit_index
 
 
+def claims(cluster, table):
+    """Returns the claims that are left after each node has sent its earlier commands."""
+    for view in views(table, cluster.nodes.values(), 3):
+        view.put(p=-view.db.port)
+    return [one.key for one in stored(table, "t") if b"/t\xff" in one.key]
+
+
 def run(step, clients, count):
     with repeating(step, clients) as results:
         wait_for_count(results.__len__, count, "the clients write")
@@ -76,7 +83,7 @@ def test_nodes_get_equal_shares_and_writes_share_entries(distant, table):
     assert len(shares) == 3 and min(shares.values()) >= len(done) / 5, shares
     assert log_index(table) - first < len(done)
     assert stored(table, "i")[0].version == len(done), "a watch sees each write"
-    wait_until(lambda: not stored(table, "t"), "no claim stays")
+    assert not claims(distant, table)
 
 
 @pytest.mark.parametrize("rival", [
@@ -107,6 +114,7 @@ def test_transactions_that_share_a_counter(distant, table):
 
     done = run(order, views(table, distant.nodes.values(), 64), 400)
     assert number(table.get(p=0)) == len(done) == len(table.items()) - 1
+    assert not claims(distant, table)
 
 
 def test_conditions_and_errors_see_real_versions(distant, table):

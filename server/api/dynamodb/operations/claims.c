@@ -80,6 +80,22 @@ static const struct kv_dynamo_row *find_previous(const struct kv_dynamo_txn *txn
     return previous;
 }
 
+/* By the time that it runs, a key may hold the next claim of this node. */
+static void prepare_release(struct kv_dynamo_write *write)
+{
+    write->claim.release.task = write->task;
+    for (size_t i = 0; i < write->count; i++) {
+        if (write->actions[i].is_claimed) {
+            const struct kv_slice key = key_of(write->task, &write->actions[i]);
+            struct kv_dynamo_txn one = {.task = write->task};
+
+            kv_dynamo_txn_if_unchanged(&one, key, write->claim.revision);
+            kv_dynamo_txn_delete(&one, key);
+            kv_dynamo_txn_nest(&write->claim.release, &one, NULL);
+        }
+    }
+}
+
 static bool put_claims(struct kv_dynamo_txn *txn, struct kv_dynamo_write *write)
 {
     struct kv_dynamo_task *task = write->task;
@@ -89,14 +105,12 @@ static bool put_claims(struct kv_dynamo_txn *txn, struct kv_dynamo_write *write)
         if (write->actions[i].is_claimed) {
             kv_dynamo_txn_put_for(
                 txn, key_of(task, &write->actions[i]), kv_slice_str(""), CLAIM_TTL_MS);
-            kv_dynamo_txn_unclaim(&write->claim.release, &write->actions[i]);
         }
     }
     list_claims(txn, write);
     if (kv_dynamo_txn_run(txn)) {
         write->claim.revision = txn->revision;
-        kv_dynamo_txn_if_unchanged(
-            &write->claim.release, key_of(task, write->queued), txn->revision);
+        prepare_release(write);
         return true;
     }
     /* A full store takes a delete, and a ConditionCheck needs no right to write. */
@@ -114,7 +128,6 @@ void kv_dynamo_claim(struct kv_dynamo_write *write)
     const struct kv_dynamo_row *previous;
     bool is_listed;
 
-    write->claim.release.task = task;
     is_listed = put_claims(&txn, write);
     while (is_listed && (previous = find_previous(&txn, &write->claim)) &&
            kv_dynamo_now_ns(task) < kv_min_u64(end_ns, task->deadline_ns)) {

@@ -8,7 +8,7 @@
 
 enum {
     TOKEN_TTL_MS = 10 * 60 * 1000,
-    LOSSES_AS_FOLLOWER = 2,
+    LOSSES_AS_FOLLOWER = 4,
     /* Of keys and values in a Txn with records. The rest is for its compares and counts. */
     RECORDED_BYTES_MAX = KV_REQUEST_BYTES_MAX - 512 * 1024,
 };
@@ -566,6 +566,6 @@ bool kv_dynamo_commit(struct kv_dynamo_write *write)
         kv_dynamo_txn_post(&write->claim.release);
     }
     kv_dynamo_end_turn(write->task, outcome_of(write));
-    write->task->n_losses += write->has_lost;
+    write->task->n_losses = is_done ? 0 : write->task->n_losses + write->has_lost;
     return is_done;
 }

@@ -112,21 +112,25 @@ static struct kv_dynamo_task *successor(const struct kv_dynamo_queue *queue,
 {
     struct kv_dynamo_task *first =
         KV_DLIST_FIRST(&queue->waiting, struct kv_dynamo_task, turn.link);
-    size_t n = queue->n_sent;
+    struct kv_dynamo_task *found = NULL;
+    size_t n = 0;
 
     if (!first || queue->n_sent == 0) {
         return first;
     }
-    if (!queue->has_prediction || queue->n_sent >= queue->window || !first->turn.may_follow) {
+    /* A task that cannot follow begins the next round, so this round may pass it. */
+    if (!queue->has_prediction || queue->n_sent >= queue->window ||
+        (!first->turn.may_follow && !queue->has_round)) {
         return NULL;
     }
-    for (struct kv_dynamo_task *task = first; preferred && task && n++ < queue->window;
+    for (struct kv_dynamo_task *task = first; task && n++ < WINDOW_MAX;
          task = KV_DLIST_NEXT(task, struct kv_dynamo_task, turn.link)) {
-        if (task->service == preferred && task->turn.may_follow) {
+        if (task->turn.may_follow && (!preferred || task->service == preferred)) {
             return task;
         }
+        found = !found && task->turn.may_follow ? task : found;
     }
-    return first;
+    return found;
 }
 
 static bool may_begin(const struct kv_dynamo_turns *turns, const struct kv_dynamo_task *holder)
@@ -200,6 +204,30 @@ void kv_dynamo_turns_resume(struct kv_dynamo_service *service)
 
 /* ---------------------------------------------------------------- the turn of a task */
 
+/* A task that has lost gets its former place, which is near the front. */
+static void insert_by_age(struct kv_dlist *waiting, struct kv_dynamo_task *task)
+{
+    struct kv_dlist older = {0};
+    struct kv_dynamo_task *other;
+
+    if (task->n_losses == 0) {
+        kv_dlist_append(waiting, &task->turn.link);
+        return;
+    }
+    for (size_t n = 0;
+         n < WINDOW_MAX && (other = KV_DLIST_FIRST(waiting, struct kv_dynamo_task, turn.link)) &&
+         other->deadline_ns <= task->deadline_ns;
+         n++) {
+        kv_dlist_remove(waiting, &other->turn.link);
+        kv_dlist_prepend(&older, &other->turn.link);
+    }
+    kv_dlist_prepend(waiting, &task->turn.link);
+    KV_DLIST_FOR_EACH_SAFE (each, &older, struct kv_dynamo_task, turn.link) {
+        kv_dlist_remove(&older, &each->turn.link);
+        kv_dlist_prepend(waiting, &each->turn.link);
+    }
+}
+
 static void join_queue(struct kv_dynamo_turns *turns, struct kv_dynamo_task *task)
 {
     struct kv_dynamo_queue *queue = find_queue(turns, task->turn.hash);
@@ -214,8 +242,7 @@ static void join_queue(struct kv_dynamo_turns *turns, struct kv_dynamo_task *tas
         kv_dlist_append(chain_of(turns, queue->hash), &queue->link);
     }
     task->turn.queue = queue;
-    /* A task that has lost has waited before. */
-    (task->n_losses > 0 ? kv_dlist_prepend : kv_dlist_append)(&queue->waiting, &task->turn.link);
+    insert_by_age(&queue->waiting, task);
     advance(queue, task->service, NULL);
 }
 
