@@ -13,7 +13,7 @@ import dynamo_http2
 from aws_clients import boto
 from dynamo import SIGNATURE, VALIDATION, Dynamo, item
 from http2 import Http2
-from kvcluster import Cluster, kv, wait_until
+from kvcluster import LONG, Cluster, kv, wait_until
 
 pytestmark = [pytest.mark.cluster(nodes=1), pytest.mark.also_without_threads]
 LIMIT = 16 * 2**20
@@ -165,6 +165,14 @@ def test_the_limit_holds_for_the_content_of_gzip(db):
     for more in gzip.compress(b" "), spaces * 4096:
         answer = db.post("ListTables", body + more, GZIP)
         assert answer.error == VALIDATION and str(LIMIT) in answer.message
+
+
+def test_empty_blocks_of_gzip_take_a_bounded_time(db):
+    plain, four_blocks = gzip.compress(b"{}"), b"\x02\x08\x20\x80\x00"
+    assert db.post("ListTables", plain[:10] + four_blocks * 1000 + plain[10:], GZIP).status == 200
+    if LONG:
+        answer = db.post("ListTables", plain[:10] + four_blocks * 3_000_000 + plain[10:], GZIP)
+        assert answer.error == "ThrottlingException" and "gzip" in answer.message
 
 
 def health(db):

@@ -195,6 +195,12 @@ static void pause_if_due(void *arg)
     if (task->slice_end_ns == 0) {
         task->slice_end_ns = now_ns + KV_NET_SLICE_NS;
     } else if (now_ns >= task->slice_end_ns) {
+        /* Sizes do not bound this time: a body may consist of millions of empty blocks. */
+        if (task->is_gzip && now_ns >= task->deadline_ns) {
+            kv_dynamo_fail(&task->work,
+                           KV_DYNAMO_THROTTLING,
+                           "The gzip body takes too long to decompress: send it uncompressed");
+        }
         account(&task->work);
         kv_dynamo_sleep(task, 0);
     }
@@ -299,6 +305,7 @@ static void run(void *arg)
     kv_dynamo_proceed();
     if (task->is_gzip) {
         task->body = kv_dynamo_gunzip(&task->work, task->body);
+        task->is_gzip = false;
     }
     task->request = kv_dynamo_json_parse(&task->work, task->body);
     run_operation(task);
