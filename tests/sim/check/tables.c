@@ -5,6 +5,7 @@
 #include "server/api/dynamodb/documents/number.h"
 #include "server/api/dynamodb/operations/table.h"
 #include "tests/sim/check/checkers.h"
+#include "tests/sim/check/records.h"
 #include "tests/support/c/allocate.h"
 
 #include <inttypes.h>
@@ -19,6 +20,7 @@ const char *const table_names[TABLE_COUNT] = {"bank", "stock"};
 struct row {
     struct table_item item;
     int64_t end_ms;
+    int64_t scheduled_ms; /* the sum of the times of its keys in the schedule */
     int64_t entry_ends_ms[KV_DYNAMO_INDEXES_MAX][TABLE_VALUES]; /* by number, and by value - 1 */
     int64_t revision; /* of the last change of any of them */
 };
@@ -28,9 +30,10 @@ struct table {
     char prefix[TEXT_BYTES];
     const struct kv_dynamo_table *definition; /* NULL: there is none */
     int64_t defined_revision;
-    int64_t n_keys;
+    int64_t n_keys; /* without those of streams */
     bool has_cursor;
     struct row rows[TABLE_ITEMS_MAX];
+    struct table_records records;
 };
 
 struct judge {
@@ -77,6 +80,19 @@ object(const struct judge *judge, const struct table *table, const char *what, i
                   judge->revision,
                   what,
                   number);
+}
+
+/* Takes NULL. */
+static void
+object_to_stream(const struct judge *judge, const struct table *table, const char *fault)
+{
+    if (fault) {
+        checkers_fail(judge->checkers,
+                      "table %s at revision %" PRId64 ": %s",
+                      table_names[table->id],
+                      judge->revision,
+                      fault);
+    }
 }
 
 /* ---------------------------------------------------------------- changes */
@@ -132,6 +148,11 @@ static void change_item(struct judge *judge, struct table *table, const struct t
     } else if (event->by_time) {
         KV_REACHED("dynamodb-item-expires");
     }
+    /* A consumer begins with the table as it is when its stream has become ENABLED. */
+    if (!table->definition || !table->definition->stream.is_open ||
+        (event->by_time && table->definition->job == KV_DYNAMO_SWITCH_STREAM)) {
+        table->records.items[id] = item;
+    }
     table->rows[id].item = item;
     table->rows[id].end_ms = end_of(event->after);
     table->rows[id].revision = event->revision;
@@ -150,11 +171,33 @@ static void change_entry(struct judge *judge, struct table *table, const struct 
     row->revision = event->revision;
 }
 
+static void
+change_schedule(struct judge *judge, struct table *table, const struct true_event *event)
+{
+    const Kv__KeyValue *kv = event->after ? event->after : event->before;
+    const struct kv_arena mark = judge->work.arena;
+    const struct kv_dynamo_list key =
+        kv_dynamo_json_parse(&judge->work, kv_slice_of_proto(kv->value));
+    struct row *row = &table->rows[table_item_read(&judge->work, key).id];
+
+    kv_arena_rewind(&judge->work.arena, &mark);
+    row->scheduled_ms += ((event->after != NULL) - (event->before != NULL)) *
+                         (int64_t)kv_get_u64_be(event->key.data + strlen(table->prefix) + 1);
+    row->revision = event->revision;
+}
+
 static void change(struct judge *judge, struct table *table, const struct true_event *event)
 {
     const uint8_t kind = event->key.data[strlen(table->prefix)];
 
     KV_ASSERT(event->before || event->after);
+    if (kind == 's') {
+        object_to_stream(
+            judge,
+            table,
+            table_records_change(&table->records, &judge->work, table->definition, event));
+        return;
+    }
     table->n_keys += (event->after != NULL) - (event->before != NULL);
     if (event->by_time && event->deadline_ms > judge->expired_ms) {
         judge->expired_ms = event->deadline_ms;
@@ -163,6 +206,8 @@ static void change(struct judge *judge, struct table *table, const struct true_e
         change_item(judge, table, event);
     } else if (kind == 'x') {
         change_entry(judge, table, event);
+    } else if (kind == 'e') {
+        change_schedule(judge, table, event);
     } else if (kind == 'j') {
         table->has_cursor = event->after != NULL;
         if (event->before && event->after) {
@@ -211,6 +256,7 @@ check_entries(const struct judge *judge, const struct table *table, int64_t id, 
     }
 }
 
+/* An item expires in one way: by its key, or with a stream by the schedule. */
 static void check_row(const struct judge *judge, const struct table *table, int64_t id)
 {
     const struct kv_dynamo_table *definition = table->definition;
@@ -218,9 +264,19 @@ static void check_row(const struct judge *judge, const struct table *table, int6
     const bool expires = definition->ttl_attribute.size > 0 && row->item.expiry_s != 0;
     const bool is_switching =
         definition->job == KV_DYNAMO_START_TTL || definition->job == KV_DYNAMO_STOP_TTL;
+    const int64_t due_ms =
+        expires && !(is_switching && row->end_ms == INT64_MAX && row->scheduled_ms == 0)
+            ? 1000 * row->item.expiry_s
+            : 0;
+    const bool is_scheduled = definition->job == KV_DYNAMO_SWITCH_STREAM
+                                  ? row->scheduled_ms != 0
+                                  : definition->stream.is_open;
 
-    if (row->end_ms > judge->expired_ms && !(is_switching && row->end_ms == INT64_MAX) &&
-        row->end_ms != (expires ? 1000 * row->item.expiry_s : INT64_MAX)) {
+    if (row->scheduled_ms != (is_scheduled ? due_ms : 0)) {
+        object(judge, table, "the schedule is wrong for item", id);
+    }
+    if (row->end_ms > judge->expired_ms &&
+        row->end_ms != (due_ms != 0 && !is_scheduled ? due_ms : INT64_MAX)) {
         object(judge, table, "the expiry is wrong for item", id);
     }
     for (size_t number = 0; number < KV_DYNAMO_INDEXES_MAX; number++) {
@@ -232,6 +288,7 @@ static void check_table(const struct judge *judge, const struct table *table)
 {
     int64_t sum = 0;
 
+    object_to_stream(judge, table, table_records_check(&table->records, table->definition));
     if (!table->definition && table->n_keys != 0) {
         object(judge, table, "it is deleted, and its keys number", table->n_keys);
     }
@@ -249,6 +306,9 @@ static void check_table(const struct judge *judge, const struct table *table)
         if (table->rows[id].revision == judge->revision ||
             table->defined_revision == judge->revision) {
             check_row(judge, table, id);
+        }
+        if (table->records.items[id].stamp != table->rows[id].item.stamp) {
+            object(judge, table, "a replay of the records does not give item", id);
         }
         sum += id < TABLE_ACCOUNTS ? table->rows[id].item.amount : 0;
     }
@@ -337,6 +397,9 @@ void tables_judge(struct table_claims *claims, const struct truth *truth, struct
         }
     }
     check_outcomes(judge);
+    for (size_t i = 0; i < TABLE_COUNT; i++) {
+        table_records_deinit(&judge->tables[i].records);
+    }
     kv_arena_deinit(&judge->work.arena);
     free(judge);
 }

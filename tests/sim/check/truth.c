@@ -6,6 +6,7 @@
 #include "server/machine/state/internal.h"
 #include "server/machine/store/shards/moves.h"
 #include "tests/sim/check/checkers.h"
+#include "tests/sim/check/tables.h"
 #include "tests/support/c/allocate.h"
 
 #include <inttypes.h>
@@ -441,6 +442,65 @@ static struct true_event *add_event(struct look *look, const struct true_key *be
     return event;
 }
 
+struct stream_reading {
+    struct truth *truth;
+    struct true_entries *entries;
+    const struct true_entry **end;
+    bool has_more;
+};
+
+static void on_entries(void *arg, Kv__Reply *reply)
+{
+    struct stream_reading *reading = arg;
+
+    KV_ASSERT(reply->code == KV__CODE__OK);
+    if (reply->result_case == KV__REPLY__RESULT_STREAM_LEN) {
+        reading->entries->length = reply->stream_len->count;
+        return;
+    }
+    for (size_t i = 0; i < reply->stream_range->n_entries; i++) {
+        const Kv__StreamEntry *found = reply->stream_range->entries[i];
+        struct true_entry *entry = kv_test_alloc(&reading->truth->arena, sizeof *entry);
+
+        *entry = (struct true_entry){.ms = found->id->ms,
+                                     .sequence = found->id->sequence,
+                                     .name = copy(reading->truth, found->pairs[0]),
+                                     .value = copy(reading->truth, found->pairs[1])};
+        reading->entries->last = *reading->end = entry;
+        reading->end = &entry->next;
+    }
+    reading->has_more = reply->stream_range->more;
+}
+
+/* before: NULL for a new key. */
+static const struct true_entries *
+entries_of(const struct look *look, const Kv__KeyValue *kv, const struct true_entries *before)
+{
+    struct true_entries *entries = kv_test_alloc(&look->truth->arena, sizeof *entries);
+    struct stream_reading reading = {look->truth, entries, &entries->added, true};
+    Kv__Request request = KV__REQUEST__INIT;
+    Kv__StreamRange range = KV__STREAM_RANGE__INIT;
+    Kv__StreamLen length = KV__STREAM_LEN__INIT;
+    Kv__StreamId min = KV__STREAM_ID__INIT;
+
+    *entries = (struct true_entries){.last = before ? before->last : NULL};
+    range.key = length.key = kv->key;
+    range.at_revision = length.at_revision = look->at_revision;
+    range.min = &min;
+    request.identity = KV_IDENTITY_ADMINISTRATOR;
+    request.command_case = KV__REQUEST__COMMAND_STREAM_LEN;
+    request.stream_len = &length;
+    kv_machine_read(look->machine, &request, on_entries, &reading);
+    request.command_case = KV__REQUEST__COMMAND_STREAM_RANGE;
+    request.stream_range = &range;
+    while (reading.has_more) {
+        min.ms = entries->last ? entries->last->ms : 0;
+        min.sequence = entries->last ? entries->last->sequence + 1 : 0;
+        kv_machine_read(look->machine, &request, on_entries, &reading);
+    }
+    return entries;
+}
+
 static void put_key(struct look *look, const Kv__KeyValue *pair)
 {
     struct truth *truth = look->truth;
@@ -456,6 +516,10 @@ static void put_key(struct look *look, const Kv__KeyValue *pair)
                        ? NULL
                        : content_of(truth, look->machine, pair, look->at_revision);
     event->key = kv_slice_of(event->after->key.data, event->after->key.len);
+    if (pair->type == KV__TYPE__TYPE_STREAM &&
+        kv_slice_has_prefix(key, kv_slice_str(TABLES_PREFIX))) {
+        event->entries = entries_of(look, pair, was_there ? truth->keys[place].entries : NULL);
+    }
     if (!was_there) {
         truth->keys =
             kv_test_grow(truth->keys, &truth->keys_capacity, truth->n_keys, sizeof *truth->keys);
@@ -465,7 +529,7 @@ static void put_key(struct look *look, const Kv__KeyValue *pair)
         truth->n_keys++;
     }
     held = &truth->keys[place];
-    *held = (struct true_key){event->key, event->after, event->holds};
+    *held = (struct true_key){event->key, event->after, event->holds, event->entries};
 }
 
 static void on_changed(void *arg, Kv__RangeResult *result, int64_t revision)

@@ -24,6 +24,20 @@ struct true_content {
     size_t n;
 };
 
+/* An entry of a stream key, with its first field. */
+struct true_entry {
+    uint64_t ms, sequence;
+    struct kv_slice name, value;
+    const struct true_entry *next;
+};
+
+/* A stream key after a change. */
+struct true_entries {
+    const struct true_entry *added; /* by this change, or NULL */
+    const struct true_entry *last;  /* that was ever added, or NULL */
+    uint64_t length;
+};
+
 /* What one revision did to one key. */
 struct true_event {
     int64_t revision;
@@ -32,6 +46,7 @@ struct true_event {
     const Kv__KeyValue *before;             /* NULL: it was not there */
     const Kv__KeyValue *after;              /* NULL: it is gone */
     const struct true_content *was, *holds; /* of collections; NULL: not known */
+    const struct true_entries *entries;     /* of a stream key of a table (tables.h) */
     int64_t deadline_ms;                    /* of what ended by time */
     bool by_time;       /* its time, or its lease's, was over; not a command's doing */
     bool by_revocation; /* of its lease, by an earlier command: it had its turn now */
@@ -46,6 +61,7 @@ struct true_key {
     struct kv_slice key;
     const Kv__KeyValue *kv;
     const struct true_content *content;
+    const struct true_entries *entries;
 };
 
 struct true_lease {

@@ -5,8 +5,8 @@
 #include "common/assert.h"
 #include "common/math/min_max.h"
 #include "common/reached.h"
-#include "server/api/dynamodb/operations/service.h"
 #include "tests/sim/check/tables.h"
+#include "tests/sim/load/sim_dynamodb_server.h"
 #include "tests/support/c/allocate.h"
 
 #include <inttypes.h>
@@ -19,7 +19,6 @@ enum {
     HURRIED_TURNS = 30,
     HOT_ITEMS = 6,
     EXPIRY_S = 20,
-    SKEW_MS = 3000, /* of a node's wall clock */
     BODY_BYTES = 4096,
     SEGMENT_BYTES = 256 * KV_KIB, /* an entry may have a step of a job from each client */
     SNAPSHOT_BYTES = 32 * KV_KIB,
@@ -57,25 +56,17 @@ struct client {
     enum table_outcome outcome;
 };
 
-/* One life of a node. */
-struct server {
-    struct kv_dynamo_origin origin; /* without a service until the first call */
-    struct kv_dynamo_turns turns;
-    const struct sim_node *node;
-    uint64_t incarnation;
-    uint64_t skew_ms;
-};
-
 /* What a table goes through after the load. */
 enum stage { AWAITS_INDEXES, AWAITS_TTL, IS_IDLE, AWAITS_DELETION, IS_GONE };
 
 struct sim_dynamodb {
     struct client clients[CLIENTS];
     uint64_t last_ids[SIM_RPC_CLIENTS];
-    struct server servers[SIM_NODES_MAX + 1];
+    struct sim_dynamodb_server servers[SIM_NODES_MAX + 1];
     int64_t stock_items;
     int64_t batched_items;  /* since the stock was last missing */
     unsigned hurried_turns; /* that are left */
+    bool is_crowding;       /* all writes of the stock go to item 0 */
     bool is_missing[TABLE_COUNT];
     enum stage stages[TABLE_COUNT];
     struct kv_dynamo_work work; /* reads an answer */
@@ -149,6 +140,9 @@ static int64_t new_stamp(struct client *client, int64_t id)
 
 static int64_t some_item(const struct client *client)
 {
+    if (client->sim->dynamodb->is_crowding) {
+        return 0;
+    }
     return pick(client, chance(client, 30) ? HOT_ITEMS : client->sim->dynamodb->stock_items);
 }
 
@@ -324,6 +318,14 @@ static void draft_ttl(struct client *client)
         chance(client, 60) ? "true" : "false");
 }
 
+static void draft_stream(struct client *client)
+{
+    add_table(client);
+    add(client,
+        ",'StreamSpecification':{'StreamEnabled':%s}",
+        chance(client, 60) ? "true,'StreamViewType':'NEW_AND_OLD_IMAGES'" : "false");
+}
+
 /* ---------------------------------------------------------------- answers */
 
 static struct kv_dynamo_list open_object(const struct client *client,
@@ -443,14 +445,16 @@ static const struct action actions[] = {
     {"TransactWriteItems", 130, TABLE_BANK, draft_transfer, NULL, BIT(CANCELED)},
     {"TransactGetItems", 30, TABLE_BANK, draft_audit, on_accounts, 0},
     {"Scan", 30, TABLE_BANK, add_table, on_accounts, 0},
-    {"GetItem", 100, TABLE_BANK, draft_get, on_get, 0},
+    {"GetItem", 90, TABLE_BANK, draft_get, on_get, 0},
     {"UpdateItem", 130, TABLE_BANK, draft_count, on_count, BIT(CONDITION)},
-    {"PutItem", 180, TABLE_STOCK, draft_put, NULL, BIT(CONDITION)},
-    {"UpdateItem", 170, TABLE_STOCK, draft_update, NULL, 0},
+    {"PutItem", 150, TABLE_STOCK, draft_put, NULL, BIT(CONDITION)},
+    {"UpdateItem", 150, TABLE_STOCK, draft_update, NULL, 0},
     {"DeleteItem", 70, TABLE_STOCK, draft_delete, NULL, 0},
     {"Query", 60, TABLE_COUNT, draft_query, on_query, BIT(VALIDATION)},
     {"DescribeTable", 18, TABLE_COUNT, add_table, NULL, 0},
     {"UpdateTable", 45, TABLE_COUNT, draft_index, on_job, OF_JOBS},
+    {"UpdateTable", 30, TABLE_COUNT, draft_stream, on_job, OF_JOBS},
+    {"Keeper", 30, TABLE_COUNT, add_table, NULL, 0}, /* each takes its node for the leader */
     {"UpdateTimeToLive", 15, TABLE_STOCK, draft_ttl, on_job, OF_JOBS},
     {"DeleteTable", 2, TABLE_STOCK, add_table, on_job, BIT(IN_USE)},
 };
@@ -515,43 +519,6 @@ static void on_answer(struct sim_rpc *rpc, const struct kv_buf *response)
 
 /* ---------------------------------------------------------------- nodes */
 
-static uint64_t now_ns(void *arg)
-{
-    return sim_node_now_ns(((const struct server *)arg)->node);
-}
-
-static uint64_t unix_ms(void *arg)
-{
-    const struct server *server = arg;
-    const struct sim *sim = server->node->sim;
-
-    return (sim->now_ns - sim->start_ns) / SIM_MS + server->skew_ms;
-}
-
-static struct server *server_of(const struct client *client)
-{
-    struct server *server = &client->sim->dynamodb->servers[client->node];
-
-    if (!server->origin.service) {
-        const struct kv_dynamo_service_options options = {.prefix = kv_slice_str(TABLES_PREFIX),
-                                                          .calls_max = CLIENTS - 1,
-                                                          .seed = (uint64_t)pick(client, INT32_MAX),
-                                                          .now_ns = now_ns,
-                                                          .unix_ms = unix_ms,
-                                                          .arg = server,
-                                                          .turns = &server->turns};
-
-        server->turns = (struct kv_dynamo_turns){.seed = options.seed};
-        server->node = &client->sim->nodes[client->node];
-        server->incarnation = server->node->incarnation;
-        server->skew_ms = (uint64_t)pick(client, SKEW_MS);
-        server->origin = (struct kv_dynamo_origin){.service = kv_dynamo_service_open(&options),
-                                                   .region = "local"};
-        KV_ASSERT(server->origin.service);
-    }
-    return server;
-}
-
 /* Drops the calls and the services of nodes that have ended. */
 static void check_nodes(struct sim_dynamodb *dynamodb)
 {
@@ -559,12 +526,8 @@ static void check_nodes(struct sim_dynamodb *dynamodb)
         sim_rpc_check_node(&dynamodb->clients[i].rpc);
     }
     for (size_t i = 1; i <= SIM_NODES_MAX; i++) {
-        struct server *server = &dynamodb->servers[i];
-
-        if (server->node &&
-            (!server->node->is_up || server->node->incarnation != server->incarnation)) {
-            kv_dynamo_service_close(server->origin.service);
-            *server = (struct server){0};
+        if (sim_dynamodb_server_has_ended(&dynamodb->servers[i])) {
+            sim_dynamodb_server_close(&dynamodb->servers[i]);
         }
     }
 }
@@ -573,12 +536,16 @@ static void send_request(struct client *client)
 {
     const struct kv_machine_settings *settings =
         kv_machine_settings_of(client->sim->nodes[client->node].node->machine);
-    const struct kv_call_method *method = kv_dynamo_methods;
-    struct kv_dynamo_origin *origin = &server_of(client)->origin;
+    const struct kv_call_method *method = &kv_dynamo_keeper_method;
+    struct kv_dynamo_origin *origin =
+        sim_dynamodb_server_open(&client->sim->dynamodb->servers[client->node],
+                                 &client->sim->nodes[client->node],
+                                 CLIENTS - 1);
     struct sim_rpc *rpc = &client->rpc;
 
-    while (strcmp(method->name, client->action->method) != 0) {
-        KV_ASSERT(++method < kv_dynamo_methods + KV_DYNAMO_METHOD_COUNT);
+    for (size_t i = 0; strcmp(method->name, client->action->method) != 0; i++) {
+        KV_ASSERT(i < KV_DYNAMO_METHOD_COUNT);
+        method = &kv_dynamo_methods[i];
     }
     if (chance(client, 2)) {
         kv_dynamo_service_trim(origin->service);
@@ -589,6 +556,7 @@ static void send_request(struct client *client)
         puts(client->body);
     }
     rpc->api_context = origin;
+    rpc->reads_stale = method == &kv_dynamo_keeper_method;
     rpc->context.machine_version = settings->version;
     rpc->context.key_bytes = settings->key_bytes;
     rpc->context.work_elements = settings->work_elements;
@@ -636,6 +604,37 @@ static void load(struct client *client)
         dynamodb->batched_items = 0;
     }
     act(client, dynamodb->is_missing[table] ? &creation : action, table);
+}
+
+static bool writes_one_item(const struct action *action)
+{
+    return action->draft == draft_count || action->draft == draft_put ||
+           action->draft == draft_update || action->draft == draft_delete;
+}
+
+/* Makes the idle clients write the same items at once, most of them on one node. So writes queue,
+ * rest on predictions, and meet those of other nodes. */
+static void crowd(const struct client *first)
+{
+    struct sim_dynamodb *dynamodb = first->sim->dynamodb;
+
+    dynamodb->is_crowding = true;
+    for (struct client *client = dynamodb->clients; client < dynamodb->clients + CLIENTS;
+         client++) {
+        const struct action *action = actions;
+
+        if (client->rpc.has_call) {
+            continue;
+        }
+        while (!writes_one_item(action) || action->table != first->table) {
+            action = &actions[pick(client, sizeof actions / sizeof actions[0])];
+        }
+        if (!first->sim->nodes[client->node].is_up || chance(client, 70)) {
+            client->node = first->node;
+        }
+        act(client, action, first->table);
+    }
+    dynamodb->is_crowding = false;
 }
 
 static bool has_calls(const struct sim_dynamodb *dynamodb)
@@ -691,6 +690,9 @@ static void think(struct client *client)
     if (!sim->load_ended) {
         dynamodb->stages[TABLE_BANK] = dynamodb->stages[TABLE_STOCK] = AWAITS_INDEXES;
         load(client);
+        if (chance(client, 4)) {
+            crowd(client);
+        }
     } else if (dynamodb->stages[table] != IS_GONE && !has_calls(dynamodb)) {
         act(client, &of_stage[dynamodb->stages[table]], table);
     }
@@ -772,7 +774,7 @@ void sim_dynamodb_free(struct sim *sim)
         sim_rpc_deinit(&dynamodb->clients[i].rpc);
     }
     for (size_t i = 1; i <= SIM_NODES_MAX; i++) {
-        kv_dynamo_service_close(dynamodb->servers[i].origin.service);
+        sim_dynamodb_server_close(&dynamodb->servers[i]);
     }
     table_claims_deinit(&dynamodb->claims);
     kv_arena_deinit(&dynamodb->work.arena);

@@ -88,6 +88,8 @@ static void send_command(struct sim_rpc *rpc, uint64_t tag, Kv__Request request,
     command->id = (uint64_t)rpc->peer << HISTORY_ID_CLIENT_SHIFT | ++*rpc->last_id
                                                                        << HISTORY_ID_SLOT_BITS;
     command->tag = tag;
+    request.serializable =
+        request.serializable || (rpc->reads_stale && !kv_command_writes(&request));
     command->call = is_recorded ? record(rpc, command->id, request) : SIZE_MAX;
     request.id = command->id;
     send_frame(rpc, KV_FRAME_REQUEST, &request.base);

@@ -28,6 +28,7 @@ struct sim_rpc {
     void (*on_packed)(struct sim_rpc *rpc, const struct kv_buf *response);
     void *arg;
     void *api_context;
+    bool reads_stale; /* the call's reads are serializable */
 
     uint8_t *parts; /* of a response, joined */
     size_t parts_bytes;
