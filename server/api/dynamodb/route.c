@@ -261,13 +261,15 @@ static void answer_health(struct kv_exchange *base, const struct kv_http_request
 {
     const bool is_healthy = *kv_page_unhealthy(kv_net_thread_status(base->conn->thread)) == '\0';
     char text[sizeof "unhealthy: " + KV_DYNAMO_SHOWN_BYTES];
+    struct kv_slice fields = head->fields, host = head->host;
 
+    (void)kv_http_take_field(&fields, kv_slice_str(":authority"), &host);
     if (base->conn->thread->server->options.config->speaks_dynamodb) {
         kv_format(text,
                   sizeof text,
                   "%s: %.*s",
                   is_healthy ? "healthy" : "unhealthy",
-                  KV_DYNAMO_SHOW(head->host));
+                  KV_DYNAMO_SHOW(host));
         kv_exchange_answer_text(base, is_healthy ? 200 : 503, NULL, text);
     } else {
         kv_exchange_answer_text(base, 404, NULL, "Not Found");

@@ -185,6 +185,9 @@ def test_the_health_check_follows_the_quorum(tmp_path):
     with Cluster(tmp_path, nodes=3) as three:
         db = three.leader().connect(Dynamo)
         wait_until(lambda: health(db) == (200, b"healthy: a:1\n"), "the node is healthy")
+        with Http2(db.port) as connection:
+            fields = {":method": "GET", ":authority": "a:2", "content-type": "text/plain"}
+            assert connection.end_of(connection.begin("/", b"", fields)).body == b"healthy: a:2\n"
         for follower in three.followers():
             follower.kill()
         wait_until(lambda: health(db) == (503, b"unhealthy: a:1\n"), "the node is unhealthy")
