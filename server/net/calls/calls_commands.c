@@ -310,6 +310,7 @@ static int try_submit(struct submission *submission, const Kv__Request *request)
     if (conn->thread->login.directory->has_users_or_quotas && !rpc->call.is_ended &&
         decoded->cls != KV_COMMAND_SUBSCRIBE &&
         !kv_usage_take_permits(conn, decoded, decoded->bytes.size)) {
+        rpc->call.was_delayed = true;
         return 1;
     }
     return hand_over(submission);

@@ -325,7 +325,10 @@ static void take_answer(struct kv_dynamo_task *task, enum kv_dynamo_outcome outc
 
     queue->n_sent--;
     queue->n_writing -= turn->writes;
-    if (is_done && queue->window < WINDOW_MAX) {
+    /* Txns that wait for a rate limit lose their order. */
+    if (task->call->was_delayed) {
+        queue->window = 1;
+    } else if (is_done && queue->window < WINDOW_MAX) {
         queue->window++;
     } else if (outcome == KV_DYNAMO_LOST && queue->window > 1) {
         queue->window--;
