@@ -13,7 +13,7 @@ from dynamo import REGION, VALIDATION, Dynamo, Table, item, new_name, schema
 from dynamo_cases import (CANCELED, FULL, ITEM_BYTES_MAX, NOT_FOUND, action, arn, change,
                           delete_table, native, new_index, refusals, set_ttl, sized, stored)
 from dynamo_streams import WITHOUT_STREAM, Stream, Streams, changes, number, with_stream
-from kvcluster import MIB, kv
+from kvcluster import MIB, kv, wait_until
 
 AT, AFTER = "AT_SEQUENCE_NUMBER", "AFTER_SEQUENCE_NUMBER"
 LABEL = "2020-01-01T00:00:00.000"
@@ -69,7 +69,8 @@ def test_the_members_of_a_record(db, view, sizes):
     table.call("DeleteItem", Key=key)
     records = Stream.of(table).records()
     for i, (event, record) in enumerate(zip(["INSERT", "MODIFY", "REMOVE"], records, strict=True)):
-        images = {"OldImage": "OLD" in view and states[i], "NewImage": "NEW" in view and states[i + 1]}
+        images = {"OldImage": "OLD" in view and states[i],
+                  "NewImage": "NEW" in view and states[i + 1]}
         created_s = record["dynamodb"].pop("ApproximateCreationDateTime")
         assert isinstance(created_s, int) and began_s - 5 < created_s < time.time() + 5
         assert len(record.pop("eventID")) == 32
@@ -141,6 +142,26 @@ def test_pages(db, table, stream):
             assert keys(stream.records()) == names
 
 
+@pytest.mark.cluster(nodes=1, options=["--dynamodb-stream-retention=1s"], fresh=True)
+def test_a_consumer_can_begin_while_records_are_trimmed(node):
+    def write_and_trim(p):
+        table.put(p=p)
+        key = kv.StreamLen(key=stream.records_key.encode())
+        wait_until(lambda: node.call(stream_len=key).stream_len.count == 0, "the record is trimmed")
+
+    table = node.connect(Dynamo).create(with_stream())
+    stream = Stream.of(table)
+    shard, whole = stream.shard(), stream.iterator()
+    write_and_trim("a")
+    first = shard["SequenceNumberRange"]["StartingSequenceNumber"]
+    unused = [stream.iterator(), stream.iterator(AT, first), stream.iterator(AFTER, first)]
+    begun = stream.pages()[-1]["NextShardIterator"]
+    write_and_trim("b")
+    assert [stream.records(one) for one in unused] == [[]] * 3 and stream.shard() == shard
+    for iterator in whole, begun:
+        stream.refuses("TrimmedDataAccessException", "GetRecords", ShardIterator=iterator)
+
+
 def test_an_iterator_expires(table, stream):
     def issued(minutes_ago):
         rest = base64.urlsafe_b64decode(stream.iterator() + "==")[8:]
@@ -191,6 +212,19 @@ def test_a_stream_is_disabled_and_another_enabled(db):
     assert old.describe()["StreamStatus"] == "DISABLED"
     assert old.shard()["SequenceNumberRange"]["EndingSequenceNumber"] == number(page["Records"][0])
     assert old.pages(old.iterator("LATEST")) == [{"Records": []}]
+
+
+def test_a_stream_is_enabling_while_items_change_their_expiry(db):
+    """The quota holds the job: it has room only for the keys of the stream and the cursor."""
+    table = db.create()
+    set_ttl(table, True)
+    table.fill(item(p=p, ends=int(time.time()) + 3600) for p in "abcde")
+    table.refuses(VALIDATION, "UpdateTable", "at once", **with_stream(), **new_index("by-n", n="N"))
+    quota = {"prefix": f"dynamodb/{table.name}/".encode(), "keys": len(stored(table)) + 3}
+    native(db, quota_set={"quota": quota})
+    table.call("UpdateTable", **with_stream())
+    assert table.describe()["TableStatus"] == "UPDATING"
+    assert Stream.of(table).describe()["StreamStatus"] == "ENABLING"
 
 
 def test_streams_outlive_their_tables(db):
@@ -253,8 +287,8 @@ def test_a_wrong_specification(db, naming, wrong):
 
 def test_wrong_requests(table, stream):
     absent = f"{arn(table.name)}/stream/{LABEL}"
-    bad_arns = ["short", "x" * 60, arn(table.name), stream.arn + "0", f"{table.name}/stream/{LABEL}",
-                f"{arn('a/b')}/stream/{LABEL}"]
+    bad_arns = ["short", "x" * 60, arn(table.name), stream.arn + "0",
+                f"{table.name}/stream/{LABEL}", f"{arn('a/b')}/stream/{LABEL}"]
     iterator = stream.iterator()
     for operation, right, wrong in [
             ("ListStreams", {},
@@ -264,11 +298,13 @@ def test_wrong_requests(table, stream):
               "ExclusiveStartShardId": ["s" * 27, "s" * 66]}),
             ("GetShardIterator", stream.place(),
              {"StreamArn": [None, *bad_arns], "ShardId": [None, "short"],
-              "ShardIteratorType": [None, "AT_TIMESTAMP", AT, AFTER], "SequenceNumber": ["1" * 21]}),
+              "ShardIteratorType": [None, "AT_TIMESTAMP", AT, AFTER],
+              "SequenceNumber": ["1" * 21]}),
             ("GetShardIterator", stream.place(AT),
              {"SequenceNumber": ["1" * 20, "0" * 41, "9" * 40, "9" * 23, "-" + "1" * 22]}),
             ("GetRecords", {"ShardIterator": iterator},
-             {"Limit": [0], "ShardIterator": [None, "", "?", "A" * 100, "A" * 2049, iterator[:60]]})]:
+             {"Limit": [0],
+              "ShardIterator": [None, "", "?", "A" * 100, "A" * 2049, iterator[:60]]})]:
         for name, values in wrong.items():
             for value in values:
                 stream.refuses(VALIDATION, operation, name, **right | {name: value})

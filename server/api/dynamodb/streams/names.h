@@ -24,7 +24,7 @@ void kv_dynamo_sequence_number_write(struct kv_json_writer *out,
 /* An iterator is not signed: each read checks the rights of its own user. */
 struct kv_dynamo_iterator {
     struct kv_dynamo_stream stream;
-    struct kv_dynamo_id next; /* the least id that is still to be read */
+    struct kv_dynamo_id next; /* the least id still to be read; zeros: the oldest at that time */
 };
 
 /* Refuses one that has expired. */

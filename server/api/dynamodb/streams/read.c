@@ -13,7 +13,7 @@ enum {
 
 #define SHARD_ID KV_DYNAMO_FROM_TO(28, 65)
 
-/* The start of a shard that was never trimmed: the year 2001. It has no leading zero, so it keeps
+/* The StartingSequenceNumber of each shard: the year 2001. It has no leading zero, so it keeps
  * its length in a consumer that stores it as a number. */
 static const struct kv_dynamo_id shard_start = {.ms = UINT64_C(1000000000000)};
 
@@ -51,14 +51,9 @@ static bool run_with_head(struct kv_dynamo_txn *txn, struct kv_dynamo_stream *st
                           KV_DYNAMO_SHOW(stream->head_key));
 }
 
-static struct kv_dynamo_id first_id(const struct kv_dynamo_stream *stream)
-{
-    return stream->horizon.ms > 0 ? kv_dynamo_next_id(stream->horizon) : shard_start;
-}
-
 /* The ids at the end of a shard. */
 struct shard_end {
-    struct kv_dynamo_id last; /* of the last record; without records, first_id() */
+    struct kv_dynamo_id last; /* of the last record, also if it is trimmed; or shard_start */
     struct kv_dynamo_id next; /* the least that a new record can have */
 };
 
@@ -71,7 +66,8 @@ static struct shard_end read_end(struct kv_dynamo_task *task, struct kv_dynamo_s
     if (run_with_head(&txn, stream) && txn.results->count > 0) {
         return (struct shard_end){*txn.results->ids, kv_dynamo_next_id(*txn.results->ids)};
     }
-    return (struct shard_end){first_id(stream), kv_dynamo_next_id(stream->horizon)};
+    return (struct shard_end){stream->horizon.ms > 0 ? stream->horizon : shard_start,
+                              kv_dynamo_next_id(stream->horizon)};
 }
 
 static void write_names(struct kv_dynamo_task *task, const struct kv_dynamo_stream *stream)
@@ -224,7 +220,7 @@ void kv_dynamo_describe_stream(struct kv_dynamo_task *task)
         kv_json_begin_object(out, NULL);
         kv_json_put_text(out, "ShardId", shard_id);
         kv_json_begin_object(out, "SequenceNumberRange");
-        kv_dynamo_sequence_number_write(out, "StartingSequenceNumber", first_id(&stream));
+        kv_dynamo_sequence_number_write(out, "StartingSequenceNumber", shard_start);
         if (stream.closed_ms != 0) {
             kv_dynamo_sequence_number_write(out, "EndingSequenceNumber", end.last);
         }
@@ -236,6 +232,13 @@ void kv_dynamo_describe_stream(struct kv_dynamo_task *task)
 }
 
 /* ---------------------------------------------------------------- iterators */
+
+/* The horizon of an old stream moves each second, so its start stays open until the first read. A
+ * reader that is promised the whole stream must learn of a trim. */
+static struct kv_dynamo_id oldest_position(const struct kv_dynamo_stream *stream)
+{
+    return (struct kv_dynamo_id){.sequence = stream->horizon.ms == 0};
+}
 
 static bool check_horizon(struct kv_dynamo_work *work, const struct kv_dynamo_iterator *iterator)
 {
@@ -281,12 +284,13 @@ void kv_dynamo_get_iterator(struct kv_dynamo_task *task)
         kv_dynamo_refuse(work,
                          "Invalid SequenceNumber '%.*s': it is after the last record of the shard",
                          KV_DYNAMO_SHOW(number->text));
-    } else if (number) {
+    } else if (number && (id.ms != shard_start.ms || id.sequence != shard_start.sequence)) {
         iterator.next = type == AT ? id : kv_dynamo_next_id(id);
+        check_horizon(work, &iterator);
     } else {
-        iterator.next = type == LATEST ? end.next : kv_dynamo_next_id(iterator.stream.horizon);
+        iterator.next = type == LATEST ? end.next : oldest_position(&iterator.stream);
     }
-    if (kv_dynamo_ok(work) && check_horizon(work, &iterator)) {
+    if (kv_dynamo_ok(work)) {
         kv_dynamo_iterator_write(task, "ShardIterator", &iterator);
     }
 }
@@ -300,7 +304,7 @@ read_page(struct kv_dynamo_task *task, struct kv_dynamo_iterator *iterator, uint
                                     .reply_limit = limit > 1 ? KV_DYNAMO_PAGE_BYTES_MAX : 0};
 
         kv_dynamo_txn_entries(&txn, iterator->stream.records_key, iterator->next, limit);
-        if (run_with_head(&txn, &iterator->stream) && check_horizon(&task->work, iterator)) {
+        if (run_with_head(&txn, &iterator->stream)) {
             struct kv_dynamo_result page = *txn.results;
 
             page.has_more = page.has_more || page.count == limit;
@@ -324,6 +328,12 @@ void kv_dynamo_get_records(struct kv_dynamo_task *task)
             work, KV_DYNAMO_LIMIT, "The Limit of GetRecords is at most %d", PAGE_RECORDS);
     }
     page = read_page(task, &iterator, limit);
+    if (iterator.next.ms == 0 && iterator.next.sequence == 0) {
+        iterator.next = kv_dynamo_next_id(iterator.stream.horizon);
+    }
+    if (!kv_dynamo_ok(work) || !check_horizon(work, &iterator)) {
+        return;
+    }
     kv_json_begin_array(&task->out, "Records");
     while (n < page.count &&
            kv_dynamo_put_record(task, &iterator.stream, page.ids[n], &page.rows[n])) {
