@@ -188,6 +188,8 @@ def test_a_strict_node_refuses_more(db, node):
     for text in "EXISTS(SELECT * FROM @ WHERE p = 0)", "SELECT * FROM @ WHERE p = 0 AND n = 0":
         assert [transact(table, text).error for table in (lax, strict)] == [None, VALIDATION]
     for head in "SELECT *", "DELETE":
+        assert [transact(table, f"{head} FROM @ WHERE p = 'x'").error
+                for table in (lax, strict)] == [VALIDATION, CANCELED]
         texts = [f"{head} FROM absent WHERE p = 0", "x", f"{head} FROM @ WHERE p = 0"]
         with no_write(strict.db):
             strict.db.refuses(VALIDATION, "BatchExecuteStatement", "[2] and Statements[5]",

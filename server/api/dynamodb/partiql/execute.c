@@ -348,6 +348,7 @@ void kv_dynamo_execute_transaction(struct kv_dynamo_task *task)
                 work,
                 "A transaction cannot have both reads and writes: use EXISTS to check an item");
         }
+        kv_dynamo_cancel_for_key(task, i, list.count);
         name_position(work, i);
     }
     if (!kv_dynamo_ok(work)) {

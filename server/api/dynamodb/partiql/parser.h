@@ -22,6 +22,7 @@ struct kv_partiql_parser {
     struct kv_dynamo_work *work;
     struct kv_slice text;
     enum kv_partiql_token kind;
+    uint8_t initial;                          /* of the token, in upper case */
     struct kv_slice token;                    /* with its quotes */
     struct kv_slice rest;                     /* from the token after it */
     const struct kv_dynamo_value *parameters; /* a list */
@@ -51,15 +52,16 @@ static inline uint8_t kv_partiql_upper(uint8_t c)
 /* Tells whether the token is this keyword or symbol, in any case. None matches after an error. */
 static inline bool kv_partiql_is_at(const struct kv_partiql_parser *parser, const char *word)
 {
-    size_t i = 0;
-
-    for (; word[i] != '\0'; i++) {
-        if (i == parser->token.size ||
-            kv_partiql_upper(parser->token.data[i]) != kv_partiql_upper((uint8_t)word[i])) {
+    if (parser->initial != kv_partiql_upper((uint8_t)word[0]) ||
+        parser->token.size != strlen(word)) {
+        return false;
+    }
+    for (size_t i = 1; i < parser->token.size; i++) {
+        if (kv_partiql_upper(parser->token.data[i]) != kv_partiql_upper((uint8_t)word[i])) {
             return false;
         }
     }
-    return i == parser->token.size && kv_dynamo_ok(parser->work);
+    return kv_dynamo_ok(parser->work);
 }
 
 /* The same, and passes the token if so. */

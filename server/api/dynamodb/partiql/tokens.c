@@ -40,7 +40,7 @@ static bool is_digit(uint8_t c)
     return c >= '0' && c <= '9';
 }
 
-static bool is_in_word(uint8_t c)
+static inline bool is_in_word(uint8_t c)
 {
     return ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || is_digit(c) || c == '_' || c == '$';
 }
@@ -64,7 +64,7 @@ static size_t comment_size(struct kv_slice text)
     return 0;
 }
 
-static struct kv_slice skip_space(struct kv_slice text)
+static struct kv_slice skip_any_space(struct kv_slice text)
 {
     while (text.size > 0) {
         const uint8_t c = text.data[0];
@@ -77,6 +77,13 @@ static struct kv_slice skip_space(struct kv_slice text)
         text = kv_slice_after(text, size);
     }
     return text;
+}
+
+/* Most tokens are one space apart, and no comment begins with a byte above the slash. */
+static inline struct kv_slice skip_space(struct kv_slice text)
+{
+    text = kv_slice_after(text, byte_at(text, 0) == ' ');
+    return byte_at(text, 0) > '/' ? text : skip_any_space(text);
 }
 
 /* Letters that follow belong to the token, so `1x` is a bad number. */
@@ -147,17 +154,18 @@ void kv_partiql_advance(struct kv_partiql_parser *parser)
         parser->kind = KV_PARTIQL_SYMBOL;
         size = symbol_size(rest);
     }
+    parser->initial = kv_partiql_upper(first);
     parser->token = kv_slice_of(rest.data, size > 0 ? size : rest.size);
     parser->rest = skip_space(kv_slice_after(rest, parser->token.size));
     if (size == 0 && rest.size > 0) {
         parser->kind = KV_PARTIQL_SYMBOL;
         kv_partiql_fail(parser, "A quote or comment is not closed");
     }
-    kv_dynamo_step_over(rest.size - parser->rest.size);
 }
 
 void kv_partiql_begin(struct kv_partiql_parser *parser)
 {
+    kv_dynamo_step_over(parser->text.size);
     parser->rest = skip_space(parser->text);
     kv_partiql_advance(parser);
 }
@@ -169,6 +177,9 @@ void kv_partiql_fail(struct kv_partiql_parser *parser, const char *format, ...)
     size_t line = 1, column = 1;
     va_list arguments;
 
+    if (!kv_dynamo_ok(parser->work)) {
+        return;
+    }
     for (const uint8_t *at = parser->text.data; at < parser->token.data; at++) {
         line += *at == '\n';
         column = *at == '\n' ? 1 : column + ((*at & 0xc0) != 0x80);
