@@ -1,4 +1,5 @@
 # tests/fuzz/fuzz_<name>.c defines LLVMFuzzerTestOneInput; seeds lie in tests/fuzz/corpus/<name>/.
+# tests/fuzz/corpus/<name>.dict is an optional dictionary.
 # Preset fuzz: a libFuzzer program each, run for KV_FUZZ_SECONDS. Otherwise: linked with a driver that
 # replays the seeds, and cut and bit-flipped copies of them, so that each build checks them.
 set(KV_FUZZ_SECONDS 5 CACHE STRING "How long each fuzz target runs in the suite")
@@ -18,6 +19,8 @@ foreach(source ${fuzz_sources})
         set(library kvconfig)
     elseif(name STREQUAL "redis")
         set(library kvredis)
+    elseif(name STREQUAL "dynamodb_partiql")
+        set(library kvdynamodb)
     elseif(name MATCHES "^kvctl")
         set(library kvkvctl)
     else()
@@ -30,6 +33,9 @@ foreach(source ${fuzz_sources})
         set(seeds)
         if(EXISTS ${corpus})
             set(seeds ${corpus})
+        endif()
+        if(EXISTS ${corpus}.dict)
+            list(APPEND seeds -dict=${corpus}.dict)
         endif()
         add_executable(${target} ${source})
         target_link_options(${target} PRIVATE -fsanitize=fuzzer)

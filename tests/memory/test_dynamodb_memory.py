@@ -37,6 +37,14 @@ LARGE = {
     "copies of an attribute": lambda: ("UpdateItem", {
         "Key": KEYS[0],
         "UpdateExpression": "SET " + ",".join(f"a{i}=v" for i in range(500))}, VALIDATION),
+    "statements with many conditions": lambda: ("ExecuteTransaction", {"TransactStatements": [{
+        "Statement": f"SELECT * FROM large WHERE p = '{i}'" + " AND p>'!'" * 800}
+        for i in range(100, 120)]}, None),
+    "statements with many spans": lambda: ("ExecuteStatement", {
+        "Statement": "SELECT * FROM large WHERE p = ?" + " AND (p > 'a' OR p > 'b')" * 20,
+        "Parameters": [{"S": "x" * 2048}]}, None),
+    "batches of statements": lambda: ("BatchExecuteStatement", {"Statements": [
+        {"Statement": f"SELECT * FROM large WHERE p = '{i}'"} for i in range(25)]}, None),
     "reasons with items": lambda: ("TransactWriteItems", {"TransactItems": [{"Delete": {
         "TableName": "large", "Key": key, "ConditionExpression": "attribute_not_exists(p)",
         "ReturnValuesOnConditionCheckFailure": "ALL_OLD"}} for key in KEYS[:10]]}, CANCELED),

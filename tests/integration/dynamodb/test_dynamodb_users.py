@@ -15,6 +15,7 @@ from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
 
 import dynamo_http2
+import partiql
 from aws_clients import DUMMY_KEYS, boto, url
 from certs import client_context
 from dynamo import REGION, Dynamo, Table, item, new_name
@@ -331,6 +332,33 @@ def test_a_cached_definition_shows_nothing_to_another_user(node, root):
     misfit = {"TableName": table.name, "Item": item(p="a"), "Key": item(p="a")}
     for operation in "PutItem", "GetItem", "DescribeTimeToLive":
         assert answer_to(root, other.encode(operation, misfit)).error == DENIED
+
+
+def test_grants_and_quotas_hold_for_statements(node, root):
+    own, shown, hidden = root.create(), root.create(), root.create(secret="S")
+    shown.put(p="a")
+    hidden.fill([item(secret="a"), item(secret="b")])
+    token = partiql.pages(hidden, "SELECT * FROM @", Limit=1)[0]["NextToken"]
+    set_quota(node.admin(), prefix_of(own), bytes=20_000)
+    rights = grants(prefix_of(own))
+    rights.grant.add(range=kv.KeyRange(start=prefix_of(shown), special=kv.KeyRange.PREFIX),
+                     read=True)
+    # The same connection has the same thread, which has cached the definitions.
+    root.auth = Signed(root.port, new_user(node, grants=rights)[1]).auth
+    read, insert = "SELECT * FROM @ WHERE p = 'a'", "INSERT INTO @ VALUE {'p': ?, 'v': ?}"
+    partiql.refuses(hidden, "", "SELECT * FROM @", NextToken=token, error=DENIED)
+    for text in (read, "SELECT * FROM @ ORDER BY p", "SELECT * FROM @ WHERE secret = 'a'",
+                 "SELECT * FROM @.absent", "INSERT INTO @ VALUE {'secret': 'a'}"):
+        partiql.refuses(hidden, "", text, error=DENIED)
+        assert partiql.codes(partiql.batch(hidden, text)) == ["AccessDenied"]
+        assert partiql.transact(hidden, text).error == DENIED
+    for head in "UPDATE @ SET n = 1", "DELETE FROM @":
+        partiql.refuses(shown, "", f"{head} WHERE p = 'a'", error=DENIED)
+    assert partiql.codes(partiql.batch(own, *(
+        partiql.statement(table, insert, p, v) for table, p, v in [
+            (own, "b", 1), (shown, "b", 1), (own, "c", "x" * 30_000), (own, "d", 1)]))) == [
+        None, "AccessDenied", "ItemCollectionSizeLimitExceeded", None]
+    assert len(own.items()) == 2 and partiql.run(shown, "SELECT * FROM @") == [item(p="a")]
 
 
 def test_the_quota_of_a_table(node, root):
