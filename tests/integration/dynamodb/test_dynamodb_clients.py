@@ -43,6 +43,7 @@ def test_the_commands_of_the_guide(node, tmp_path):
     assert result.returncode == 0, result.stderr
     assert re.search(r'"ACTIVE".*"19\.9".*MODIFY\t19\.9\t25\n.*orders has 2 items'
                      r'.*"TableNames": \[\s*"orders".*\nOK\nNOPERM', result.stdout, re.DOTALL)
+    assert "\n1\tpaid\n" in result.stdout
     with node.redis() as redis:
         redis.call("AUTH", "cache", (tmp_path / "cache.password").read_text().strip())
         for words in ["FLUSHDB"], ["SWAPDB", 0, 1], ["DEL", "dynamodb/orders/d"]:
