@@ -440,6 +440,11 @@ static void handle(struct sim *sim, struct sim_event *event)
         /* Whatever comes to a stopped process waits. */
         if (node->paused_until_ns > sim->now_ns) {
             event->time_ns = node->paused_until_ns;
+            /* A pause may end early, and a call does not wait for the reply to its hello. */
+            if (event->kind == SIM_EV_TO_SERVER && event->peer >= SIM_RPC_FIRST &&
+                sim_conn_of(sim, event->number)->to_server_ns <= event->time_ns) {
+                sim_conn_of(sim, event->number)->to_server_ns = event->time_ns + 1;
+            }
             sim_push(sim, *event);
             event->data = NULL;
             return;
