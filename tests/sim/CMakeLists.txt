@@ -9,7 +9,7 @@ add_executable(kv_check_history check/linear/check_history.c)
 target_link_libraries(kv_check_history PRIVATE kv_sim_check)
 
 # The simulator: kvsim runs seeds.
-file(GLOB kvsim_sources CONFIGURE_DEPENDS world/*.c load/*.c check/*.c shards/*.c)
+file(GLOB kvsim_sources CONFIGURE_DEPENDS world/*.c load/*.c check/*.c check/dynamodb/*.c shards/*.c)
 add_library(kvsim_core STATIC ${kvsim_sources})
 target_link_libraries(kvsim_core PUBLIC kv_sim_check kv_test_support kvnet kvnode kvraft kvmachine kv
                                         PRIVATE PkgConfig::XXHASH PkgConfig::PROTOBUF_C Kv::Raft)

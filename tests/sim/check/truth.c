@@ -6,7 +6,7 @@
 #include "server/machine/state/internal.h"
 #include "server/machine/store/shards/moves.h"
 #include "tests/sim/check/checkers.h"
-#include "tests/sim/check/tables.h"
+#include "tests/sim/check/dynamodb/tables.h"
 #include "tests/support/c/allocate.h"
 
 #include <inttypes.h>

@@ -5,7 +5,7 @@
 #include "common/assert.h"
 #include "common/math/min_max.h"
 #include "common/reached.h"
-#include "tests/sim/check/tables.h"
+#include "tests/sim/check/dynamodb/tables.h"
 #include "tests/sim/load/sim_dynamodb_server.h"
 #include "tests/support/c/allocate.h"
 

@@ -1,7 +1,7 @@
 #include "tests/sim/load/sim_dynamodb_server.h"
 
 #include "common/assert.h"
-#include "tests/sim/check/tables.h"
+#include "tests/sim/check/dynamodb/tables.h"
 
 enum {
     RETENTION_MS = 5000,

@@ -1,4 +1,4 @@
-#include "tests/sim/check/records.h"
+#include "tests/sim/check/dynamodb/records.h"
 
 #include "common/reached.h"
 #include "proto/bytes.h"

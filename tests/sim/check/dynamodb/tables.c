@@ -1,11 +1,11 @@
-#include "tests/sim/check/tables.h"
+#include "tests/sim/check/dynamodb/tables.h"
 
 #include "common/reached.h"
 #include "proto/bytes.h"
 #include "server/api/dynamodb/documents/number.h"
 #include "server/api/dynamodb/operations/table.h"
 #include "tests/sim/check/checkers.h"
-#include "tests/sim/check/records.h"
+#include "tests/sim/check/dynamodb/records.h"
 #include "tests/support/c/allocate.h"
 
 #include <inttypes.h>

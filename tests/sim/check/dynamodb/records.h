@@ -3,7 +3,7 @@
 #define KV_TESTS_SIM_RECORDS_H
 
 #include "server/api/dynamodb/operations/table.h"
-#include "tests/sim/check/tables.h"
+#include "tests/sim/check/dynamodb/tables.h"
 
 /* Zero-initialise. */
 struct table_records {
