@@ -174,17 +174,17 @@ void kv_dynamo_keeper_close(struct kv_server *server)
 }
 
 /* Tells whether a round begins now. Without tables it costs one lookup a second, and no memory. */
-static bool prepare_round(struct kv_server *server)
+static bool prepare_round(struct kv_server *server, struct kv_dynamo_core *core)
 {
     const struct kv_config *config = server->options.config;
     const struct kv_node_status *status = &server->status;
-    struct kv_dynamo_core *core = core_of(server);
 
-    if (!status->serving || status->shard.number > KV_HOME_SHARD ||
+    if (!status->serving) {
+        return false;
+    }
+    if (status->shard.number > KV_HOME_SHARD ||
         !kv_node_may_have_prefix(server->node, kv_slice_str(config->dynamodb_prefix))) {
-        if (status->serving) {
-            kv_dynamo_keeper_close(server);
-        }
+        kv_dynamo_keeper_close(server);
         return false;
     }
     core->host = core->host ? core->host : open_host(server);
@@ -204,7 +204,7 @@ static void begin_round(struct kv_dynamo_keeper_host *host)
 
 static void log_findings(struct kv_dynamo_keeper_host *host)
 {
-    const struct kv_dynamo_findings *findings = &host->keeper.findings;
+    struct kv_dynamo_findings *findings = &host->keeper.findings;
 
     if (findings->encrypted.count > host->n_encrypted) {
         KV_LOG(WARN,
@@ -218,6 +218,14 @@ static void log_findings(struct kv_dynamo_keeper_host *host)
     host->n_encrypted = findings->encrypted.count;
     host->n_failed_rounds = findings->failure[0] != '\0' ? host->n_failed_rounds + 1 : 0;
     if (host->n_failed_rounds == FAILED_ROUNDS) {
+        /* The text may quote a user's words, which must not end the value. */
+        for (char *c = findings->failure; *c != '\0'; c++) {
+            if (*c == '"') {
+                *c = '\'';
+            } else if (*c == '\\' || (uint8_t)*c > '~') {
+                *c = '?';
+            }
+        }
         KV_LOG(WARN, "dynamodb", "keeper_failed", "error=\"%s\"", findings->failure);
     }
 }
@@ -267,7 +275,7 @@ void kv_dynamo_keeper_turn(struct kv_server *server)
     if (server->status.uptime_ms < core->due_ms) {
         return;
     }
-    if ((core->host && core->host->state != RESTS) || prepare_round(server)) {
+    if ((core->host && core->host->state != RESTS) || prepare_round(server, core)) {
         run(core->host);
     } else {
         core->due_ms = server->status.uptime_ms + KV_DYNAMO_ROUND_MS;

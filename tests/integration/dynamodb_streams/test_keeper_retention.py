@@ -55,6 +55,19 @@ def test_only_a_reader_that_has_missed_records_is_refused(node):
     assert changes(stream.records()) == [("INSERT", None, item(p="d"))]
 
 
+def test_the_first_record_after_a_stop_has_the_present_time(node):
+    """The cluster's clock stands still meanwhile. An older id would shorten the retention."""
+    table = node.connect(Dynamo).create(with_stream())
+    table.db.close()
+    node.kill()
+    start = time.time() + 2
+    wait_until(lambda: time.time() > start, "time passes")
+    node.start()
+    wait_until(lambda: table.ask("PutItem", Item=item(p="a")).status == 200, "a write succeeds")
+    [record] = Stream.of(table).records()
+    assert int(number(record)[:-10]) / 1000 > start - 0.5
+
+
 def test_closed_streams_are_deleted(node):
     db = node.connect(Dynamo)
     disabled, deleted = db.create(with_stream()), db.create(with_stream())

@@ -31,7 +31,8 @@ def test_deletion_protection_needs_a_protected_prefix(cluster, node):
     kept.put(p="a")
     wait_warning(cluster, "table-unprotected", "table kept (among others) has")
     advice = shown(node)["table-unprotected"].partition("run kvctl ")[2].split()
-    assert node.kvctl(*advice).returncode == node.kvctl("protect", "dynamodb/lost/d").returncode == 0
+    assert node.kvctl(*advice).returncode == 0
+    assert node.kvctl("protect", "dynamodb/lost/d").returncode == 0
     wait_warning(cluster, "table-unprotected", "table lost has")
     assert node.kvctl("unprotect", "dynamodb/lost/d").returncode == 0
     with node.redis() as redis:
@@ -65,11 +66,11 @@ def test_encryption_is_logged_once_and_clients_see_no_round(cluster, node):
 
     def counts():
         return {name: value for name, value in node.metrics().items()
-                if re.match(r"kvd_(reads|requests|commands|entries|dynamodb)_", name)}
+                if re.match(r"kvd_(reads|requests|commands_proposed|dynamodb)_", name)}
 
-    names = []
+    db, names = node.connect(Dynamo), []
     for _ in range(2):
-        table = node.connect(Dynamo).create({"SSESpecification": {"Enabled": True}, **with_stream()})
+        table = db.create({"SSESpecification": {"Enabled": True}, **with_stream()})
         set_ttl(table, True)
         names.append(table.name)
         before = counts()

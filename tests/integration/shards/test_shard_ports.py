@@ -1,11 +1,15 @@
 """The etcd, Memcached and DynamoDB ports of a sharded cluster: home keys, on shard 1."""
 
 import contextlib
+import time
 
 import pymemcache
 import pytest
 
 from aws_clients import boto
+from dynamo import Dynamo
+from dynamo_cases import set_ttl
+from dynamo_streams import Stream, with_stream
 from etcdapi import Etcd, grpc, pb
 from etcdctl import Etcdctl
 from kvcluster import HOST, wait_until
@@ -78,6 +82,14 @@ def test_memcached(cluster):
         for command in lambda: client.get("a"), lambda: client.set("a", "1"), client.flush_all:
             with pytest.raises(pymemcache.MemcacheServerError, match=HOME_ONLY):
                 command()
+
+
+def test_dynamodb_with_its_keeper(cluster):
+    table = Dynamo(port(cluster[1])).create(with_stream())
+    set_ttl(table, True)
+    table.put(p="a", ends=int(time.time()))
+    wait_until(lambda: len(Stream.of(table).records()) == 2, "the expiry is recorded")
+    table.call("DeleteTable")
 
 
 def test_dynamodb_with_its_jobs(cluster):
