@@ -275,7 +275,8 @@ def test_literals_and_comments(db):
         -- end""", 9, b"\xff")
     assert run(table, f"SELECT*FROM {table.name}") == table.items() == [item(
         p="it's -- /* ? \"ä\" \\", e=["", [], {}], w=[True, False, None],
-        n=[1, -2.5, 0.5, 7, 1000, -0.001, 0, Decimal("9" * 38)], s=[{"a", "b"}, {9, 10}, {b"\xff"}])]
+        n=[1, -2.5, 0.5, 7, 1000, -0.001, 0, Decimal("9" * 38)],
+        s=[{"a", "b"}, {9, 10}, {b"\xff"}])]
 
 
 def test_a_parameter_is_only_a_value(db):

@@ -5,8 +5,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from dynamo import VALIDATION, Dynamo, Table, definitions, index, item
-from dynamo_cases import CANCELED, ITEM_BYTES_MAX, native, no_write, sized
-from kvcluster import LONG, kv
+from dynamo_cases import CANCELED, ITEM_BYTES_MAX, native, no_write, repeating, sized
+from kvcluster import LONG, kv, wait_until
 from partiql import ask, batch, codes, refuses, run, statement, statements, transact
 
 SHOWN = {"ReturnValuesOnConditionCheckFailure": "ALL_OLD"}
@@ -102,6 +102,32 @@ def test_conflicts_and_new_definitions_repeat_no_statement(cluster):
     assert run(table, "SELECT n FROM @") == [item(n=6 * rounds)] * 4
 
 
+def test_batches_and_tokens_through_the_death_of_the_leader(cluster):
+    first, second = cluster.followers()
+    table = first.connect(Dynamo).create(p="N")
+    table.fill(item(p=p, n=0) for p in range(8))
+    token = ask(table, "SELECT p FROM @", Limit=3).body["NextToken"]
+
+    def add(client):
+        """Returns the codes of five commits."""
+        p, db = client
+        answer = db.ask("BatchExecuteStatement", Statements=statements(
+            table, f"UPDATE @ SET n = n + 1 WHERE p = {p}") * 5)
+        return p, [answer.error] if answer.error else codes(answer.body["Responses"])
+
+    with repeating(add, [(p, first.connect(Dynamo)) for p in range(8)]) as results:
+        wait_until(lambda: len(results) > 16, "batches run")
+        cluster.leader().kill()
+        later = len(results) + 16
+        wait_until(lambda: (0, [None] * 5) in results[later:], "batches succeed again")
+    for p in range(8):
+        own = [found for key, found in results if key == p]
+        unacknowledged = int(table.get(p=p)["n"]["N"]) - sum(found.count(None) for found in own)
+        assert 0 <= unacknowledged <= sum("InternalServerError" in found for found in own)
+    assert run(Table(second.connect(Dynamo), table.name), "SELECT p FROM @",
+               NextToken=token) == run(table, "SELECT p FROM @")[3:]
+
+
 def test_wrong_batches(db, table, unchanged):
     read, write = statements(table, "SELECT * FROM @ WHERE p = 0", "DELETE FROM @ WHERE p = 1")
     for wrong, naming in [(None, "Statements"), ([], "Statements"), ([write] * 26, "25"),
@@ -180,7 +206,8 @@ def test_a_strict_node_refuses_more(db, node):
             f"SELECT * FROM @ WHERE p IN {list(range(51))}": "50 values",
             "SELECT * FROM @ WHERE p = 0 OR p = 0": "Overlapping",
             "SELECT * FROM @.lean WHERE g = 1 AND n = 1": "attribute n",
-            "SELECT * FROM @.wide": "index wide", f"UPDATE @ SET {sums} WHERE p = 0": "300"}.items():
+            "SELECT * FROM @.wide": "index wide",
+            f"UPDATE @ SET {sums} WHERE p = 0": "300"}.items():
         run(lax, text)
         refuses(strict, naming, text)
     run(lax, "SELECT * FROM @.lean", ConsistentRead=True)

@@ -3,7 +3,8 @@
  * operation checks only before it uses a result.
  *
  * An operation reads task->request, and writes the members of its response to task->out. It may run
- * several times (kv_dynamo_again()), and commits at most once, as its last command. */
+ * several times (kv_dynamo_again()), and commits at most once, as its last command. Only
+ * partiql/batch.c commits more often, and does not run again after that. */
 #ifndef KV_DYNAMO_TASK_H
 #define KV_DYNAMO_TASK_H
 

@@ -51,7 +51,7 @@ static void apply_orderings(struct planner *planner, const struct kv_partiql_sta
     bool has_sort_direction = false;
 
     for (size_t i = 0; statement->n_orderings > 0 && i < schema->count; i++) {
-        settled |= (unsigned)is_constant(planner->cover, i) << i;
+        settled |= is_constant(planner->cover, i) ? 1U << i : 0;
     }
     for (size_t i = 0; i < statement->n_orderings; i++) {
         const struct kv_partiql_ordering *by = &statement->orderings[i];
