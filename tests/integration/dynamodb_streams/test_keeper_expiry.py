@@ -8,7 +8,7 @@ import pytest
 from dynamo import Dynamo, Table, item
 from dynamo_cases import change, indexed, set_ttl, stored, unordered
 from dynamo_streams import WITHOUT_STREAM, Stream, changes, with_stream
-from kvcluster import STEADY_LEADER, Cluster, wait_until
+from kvcluster import STEADY_LEADER, Cluster, wait_for_count, wait_until
 
 pytestmark = pytest.mark.cluster(options=[STEADY_LEADER])
 
@@ -117,11 +117,12 @@ def test_mass_expiry_records_each_item_once_when_the_leader_ends(tmp_path, end):
         table.fill(items)
         # Small steps, so that the end meets one.
         assert leader.kvctl("config", "set", "work-limit", "1000").returncode == 0
-        set_ttl(table, True)
+        table.call("UpdateTimeToLive",
+                   TimeToLiveSpecification={"AttributeName": "ends", "Enabled": True})
         wait_until(lambda: table.describe()["ItemCount"] < MANY, "the keeper has begun")
         assert not getattr(leader, end)()
         table = Table(cluster.leader().connect(Dynamo), table.name)
-        wait_for_items(table, 0)
+        wait_for_count(lambda: MANY - table.describe()["ItemCount"], MANY, "items expire")
         assert unordered(expired(Stream.of(table))) == unordered(items)
 
 
