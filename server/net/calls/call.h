@@ -161,7 +161,8 @@ struct kv_net_call {
     size_t commands;          /* without their final answer */
     bool needs_leader;        /* the driver sets it: the client has sent `hasleader` */
     bool is_tls;              /* the driver sets it: the client's URLs begin with https */
-    bool was_delayed;         /* the driver sets it: a command has waited for a rate limit */
+    bool has_rates;           /* the driver sets it: a rate limit may delay its commands */
+    bool is_urgent;           /* a handler sets it: its commands take their permits as a debt */
     bool is_paused;           /* a handler sets it: the driver holds messages and half-close back */
     bool pins_view;           /* a handler sets it: later reads share a view (server/node/view.h) */
     bool has_message;

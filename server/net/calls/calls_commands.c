@@ -309,8 +309,8 @@ static int try_submit(struct submission *submission, const Kv__Request *request)
     /* A subscription takes its permits at admission. The clean-up of a call must not be lost. */
     if (conn->thread->login.directory->has_users_or_quotas && !rpc->call.is_ended &&
         decoded->cls != KV_COMMAND_SUBSCRIBE &&
+        !(rpc->call.is_urgent && kv_usage_owe_permits(conn, decoded)) &&
         !kv_usage_take_permits(conn, decoded, decoded->bytes.size)) {
-        rpc->call.was_delayed = true;
         return 1;
     }
     return hand_over(submission);
@@ -333,7 +333,8 @@ submit(struct kv_rpc *rpc, uint64_t tag, enum command_kind kind, const Kv__Reque
     submission.rpc = rpc;
     submission.tag = tag;
     submission.kind = kind;
-    if (!has_password(request) && (!calls->delayed.first || rpc->call.is_ended)) {
+    if (!has_password(request) &&
+        (!calls->delayed.first || rpc->call.is_ended || rpc->call.is_urgent)) {
         status = try_submit(&submission, request);
     }
     if (status == 1) {

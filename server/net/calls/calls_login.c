@@ -97,6 +97,7 @@ static void admit_caller(struct kv_rpc *rpc)
     kv_calls_act_as(rpc->calls, rpc->caller);
     rpc->is_admitted = rpc->call.method->is_open || kv_login_check(conn, &error) == 0;
     if (rpc->is_admitted) {
+        rpc->call.has_rates = kv_usage_has_rates(conn);
         return;
     }
     kv_usage_refuse(conn, rpc->call.method->name, NULL, &error);

@@ -49,6 +49,14 @@ bool kv_usage_is_free(struct kv_conn *conn, const Kv__Request *request)
            conn->thread->login.directory->mode != KV__AUTH_MODE__AUTH_ON;
 }
 
+bool kv_usage_has_rates(struct kv_conn *conn)
+{
+    const struct kv_directory_user *user = kv_login_of(conn)->user;
+
+    return conn->thread->login.directory->has_prefix_rates ||
+           (user && (user->requests_per_s != 0 || user->bytes_per_s != 0));
+}
+
 bool kv_usage_needs_alone(struct kv_conn *conn, const Kv__Request *request)
 {
     const struct kv_directory *directory = conn->thread->login.directory;
@@ -194,7 +202,7 @@ static void count_limited(struct kv_conn *conn, const struct verdict *verdict)
 
 /* Takes the permits of a request and counts it, or takes nothing. */
 static struct verdict
-judge(struct kv_conn *conn, const struct kv_decoded_request *decoded, size_t bytes)
+judge(struct kv_conn *conn, const struct kv_decoded_request *decoded, size_t bytes, bool may_owe)
 {
     struct kv_net_thread *thread = conn->thread;
     const struct kv_conn_login *login = kv_login_of(conn);
@@ -227,6 +235,9 @@ judge(struct kv_conn *conn, const struct kv_decoded_request *decoded, size_t byt
             thread->login.directory, asking.user, decoded->request, &thread->usage.tally);
     }
     n = gather_claims(&asking, &thread->usage);
+    while (may_owe && n > 0) {
+        kv_rates_book(&thread->usage.claims[--n], thread->now_ns);
+    }
     wait_ns = n > 0 ? kv_rates_take(thread->usage.claims, n, thread->now_ns, &slowest) : 0;
     if (wait_ns > 0) {
         return verdict_of(&asking, &thread->usage.claims[slowest], wait_ns);
@@ -267,6 +278,15 @@ void kv_usage_stop_waiting(struct kv_conn *conn)
     }
 }
 
+static void move_all(struct kv_dlist *from, struct kv_dlist *to)
+{
+    KV_DLIST_FOR_EACH_SAFE (conn, from, struct kv_conn, usage.link) {
+        kv_dlist_remove(from, &conn->usage.link);
+        kv_dlist_append(to, &conn->usage.link);
+        conn->usage.queue = to;
+    }
+}
+
 /* The end of the turn resumes the connections in this order. */
 static void wake_all(struct kv_dlist *queue)
 {
@@ -285,10 +305,13 @@ static void wake_all(struct kv_dlist *queue)
 static void on_timer(uv_timer_t *timer)
 {
     struct kv_net_thread *thread = timer->data;
+    /* A connection with calls asks again in its tick, and may then wait again. */
+    struct kv_dlist due = {0};
 
     kv_login_refresh(thread);
-    wake_all(&thread->usage.starved);
-    wake_all(&thread->usage.served);
+    move_all(&thread->usage.starved, &due);
+    move_all(&thread->usage.served, &due);
+    wake_all(&due);
     /* Timers run after the end of a turn in some versions of libuv. */
     kv_wakeup_send(&thread->wake);
 }
@@ -322,13 +345,19 @@ bool kv_usage_take_permits(struct kv_conn *conn, struct kv_decoded_request *deco
         return true;
     }
     verdict = admit_quickly(conn, decoded, bytes) ? (struct verdict){.cause = ADMITTED}
-                                                  : judge(conn, decoded, bytes);
+                                                  : judge(conn, decoded, bytes, false);
     decoded->has_permits = verdict.cause == ADMITTED;
     if (decoded->has_permits) {
         conn->usage.is_starved = false;
     } else {
         wait_for_permits(conn, &verdict);
     }
+    return decoded->has_permits;
+}
+
+bool kv_usage_owe_permits(struct kv_conn *conn, struct kv_decoded_request *decoded)
+{
+    decoded->has_permits = judge(conn, decoded, decoded->bytes.size, true).cause == ADMITTED;
     return decoded->has_permits;
 }
 
@@ -449,7 +478,7 @@ __attribute__((noinline)) static int admit(struct kv_conn *conn, struct kv_decod
     if (subscribes && reserve_watch(conn, decoded) != 0) {
         return KV_QUOTA;
     }
-    verdict = judge(conn, decoded, decoded->bytes.size);
+    verdict = judge(conn, decoded, decoded->bytes.size, false);
     if (verdict.cause == ADMITTED) {
         return 0;
     }

@@ -19,8 +19,9 @@ import partiql
 from aws_clients import DUMMY_KEYS, boto, url
 from certs import client_context
 from dynamo import REGION, Dynamo, Table, item, new_name
+from dynamo_cases import change, repeating
 from http2 import Http2
-from kvcluster import Cluster, Node, kv, wait_until
+from kvcluster import Cluster, Node, kv, wait_for_count, wait_until
 from usagecase import PASSWORD, done, grants, log_in, set_quota, set_user, switch_on
 
 DENIED = "AccessDeniedException"
@@ -377,6 +378,30 @@ def test_the_rate_of_a_user_delays_its_requests(node, root):
     for _ in range(30):
         assert table.get(p="a") is None
     assert time.monotonic() - began > 0.4
+
+
+def test_requests_that_wait_for_a_rate_take_no_cpu_time(node, root):
+    keys, name = new_user(node, requests_per_s=10)[1], root.create().name
+    tables = [Table(node.connect(Signed, keys), name) for _ in range(10)]
+    began, used = time.monotonic(), node.cpu_s()
+    with repeating(lambda table: table.get(p="a"), tables) as answers:
+        wait_for_count(answers.__len__, 15, "the burst is used up")
+    assert node.cpu_s() - used < (time.monotonic() - began) / 4
+
+
+def test_the_rate_of_a_user_delays_no_other_writer_of_its_item(node, root):
+    def add(table):
+        table.call("UpdateItem", Key=item(p="a"), **change("ADD n :n", n=1))
+
+    table, keys = root.create(), new_user(node, requests_per_s=10)[1]
+    began = time.monotonic()
+    with repeating(add, [Table(node.connect(Signed, keys), table.name) for _ in range(6)]) as slow:
+        wait_for_count(slow.__len__, 6, "the burst is used up")
+        for _ in range(30):
+            add(table)
+    assert len(slow) < 60, "in turns, the limited user would have six writes for each of root's"
+    assert 2 * len(slow) <= 10 * (time.monotonic() - began + 2)
+    assert table.get(p="a") == item(p="a", n=len(slow) + 30)
 
 
 def test_a_request_without_a_signature_is_the_user_default(node, root):

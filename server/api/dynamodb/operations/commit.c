@@ -511,7 +511,7 @@ static bool prepare(struct kv_dynamo_write *write, bool is_blind)
     const bool reads_more = !is_blind && (write->count > 1 || write->token_key.size > 0);
     struct kv_dynamo_heat heat;
     struct kv_dynamo_action *hottest = find_hottest(write, &heat);
-    bool may_follow;
+    bool may_follow, has_read;
 
     if (!hottest || (!heat.has_rivals && task->n_losses == 0 && (is_blind || write->count > 1))) {
         return is_blind || read_items(write);
@@ -519,9 +519,17 @@ static bool prepare(struct kv_dynamo_write *write, bool is_blind)
     /* Only one item is predicted, and only the first write of a round claims all its items. */
     may_follow = hottest->verb != KV_DYNAMO_CHECK && (heat.has_rivals || !reads_more) &&
                  (write->count == 1 || task->n_losses < LOSSES_AS_FOLLOWER);
-    if (may_follow && reads_more && (!read_items(write) || write->is_repetition)) {
+    /* Other writers must not wait for this user's rate limit, so an earlier command does that. */
+    has_read = (may_follow && reads_more) || (task->call->has_rates && !is_blind);
+    if (has_read) {
+        read_items(write);
+    } else if (task->call->has_rates) {
+        kv_dynamo_txn_run(&(struct kv_dynamo_txn){.task = task});
+    }
+    if (!kv_dynamo_ok(&task->work) || write->is_repetition) {
         return kv_dynamo_ok(&task->work);
     }
+    task->call->is_urgent = task->call->has_rates;
     kv_dynamo_take_turn(task, heat.hash, may_follow);
     write->queued = hottest;
     hottest->is_claimed = task->turn.is_in_round;
@@ -533,6 +541,9 @@ static bool prepare(struct kv_dynamo_write *write, bool is_blind)
                                        .value = task->turn.predicted,
                                        .revision = task->turn.predicted.size > 0 ? -1 : 0};
         }
+        return kv_dynamo_ok(&task->work);
+    }
+    if (has_read && !task->turn.has_waited && !task->turn.is_in_round) {
         return kv_dynamo_ok(&task->work);
     }
     kv_arena_rewind(&task->work.arena, &mark);
@@ -566,6 +577,7 @@ bool kv_dynamo_commit(struct kv_dynamo_write *write)
         kv_dynamo_txn_post(&write->claim.release);
     }
     kv_dynamo_end_turn(write->task, outcome_of(write));
+    write->task->call->is_urgent = false;
     write->task->n_losses = is_done ? 0 : write->task->n_losses + write->has_lost;
     return is_done;
 }

@@ -269,6 +269,7 @@ void kv_dynamo_take_turn(struct kv_dynamo_task *task, uint64_t hash, bool may_fo
     *turn = (struct kv_dynamo_turn){.hash = hash, .may_follow = may_follow};
     join_queue(lock(task->service), task);
     while (kv_dynamo_ok(&task->work) && kv_dlink_is_linked(&turn->link)) {
+        turn->has_waited = true;
         wait_in_queue(task);
     }
     unlock(task->service);
@@ -325,10 +326,7 @@ static void take_answer(struct kv_dynamo_task *task, enum kv_dynamo_outcome outc
 
     queue->n_sent--;
     queue->n_writing -= turn->writes;
-    /* Txns that wait for a rate limit lose their order. */
-    if (task->call->was_delayed) {
-        queue->window = 1;
-    } else if (is_done && queue->window < WINDOW_MAX) {
+    if (is_done && queue->window < WINDOW_MAX) {
         queue->window++;
     } else if (outcome == KV_DYNAMO_LOST && queue->window > 1) {
         queue->window--;

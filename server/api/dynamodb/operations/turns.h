@@ -47,6 +47,7 @@ struct kv_dynamo_turn {
     bool may_follow;
 
     /* When its turn has come. */
+    bool has_waited;
     bool follows;              /* it has a prediction, and does not read the item */
     struct kv_slice predicted; /* the item's text; empty: absent */
     bool follows_writes; /* which have no answer yet, so a read would not see the prediction */
