@@ -10,6 +10,9 @@
 
 _Static_assert(KV_CONFIG_WORD_BYTES <= KV_DYNAMO_PREFIX_BYTES_MAX, "each dynamodb-prefix fits");
 
+/* A node with a light load counts as idle, and still needs its definitions. */
+enum { UNUSED_MS = 2000 };
+
 /* ---------------------------------------------------------------- threads */
 
 static struct kv_dynamo_thread *state_of(const struct kv_net_thread *thread)
@@ -68,6 +71,7 @@ struct kv_dynamo_thread *kv_dynamo_thread_of(struct kv_net_thread *thread)
         state->request_id[0] = seeds[0];
         state->service = kv_dynamo_open_service(thread->server, thread, seeds[1]);
     }
+    state->used_ms = uv_now(thread->loop);
     return state->service ? state : NULL;
 }
 
@@ -78,7 +82,9 @@ static void turn(struct kv_net_thread *thread)
     if (service && kv_dynamo_shared_of(thread->server)->turns.has_called) {
         kv_dynamo_turns_resume(service);
     }
-    if (service && (kv_budget_is_idle() || kv_budget_is_tight())) {
+    if (service &&
+        (kv_budget_is_tight() ||
+         (kv_budget_is_idle() && uv_now(thread->loop) - state_of(thread)->used_ms > UNUSED_MS))) {
         kv_dynamo_service_trim(service);
     }
 }

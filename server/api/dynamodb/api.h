@@ -11,6 +11,7 @@
 struct kv_dynamo_thread {
     struct kv_dynamo_service *service; /* NULL until the first request */
     uint64_t request_id[2];            /* the last one: a random number, and a count */
+    uint64_t used_ms;                  /* of the last request, by the loop's clock */
     struct kv_dynamo_signing_keys keys;
     struct kv_method_stats methods[KV_DYNAMO_METHOD_COUNT];
     _Atomic uint64_t answers[KV_DYNAMO_ERROR_COUNT];
