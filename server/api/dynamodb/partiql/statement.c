@@ -14,6 +14,17 @@
 #include "common/text/number.h"
 #include "server/api/dynamodb/partiql/parser.h"
 
+/* Reads the name of a table or an index. */
+static struct kv_slice read_name(struct kv_partiql_parser *parser)
+{
+    const struct kv_slice name = kv_partiql_name(parser);
+
+    if (kv_partiql_is_at(parser, "-")) {
+        kv_partiql_fail(parser, "A name with a hyphen needs double quotes");
+    }
+    return name;
+}
+
 static void read_where(struct kv_partiql_parser *parser, struct kv_partiql_statement *statement)
 {
     struct kv_dynamo_builder builder = {
@@ -111,9 +122,9 @@ static void read_select(struct kv_partiql_parser *parser, struct kv_partiql_stat
 {
     statement->projection = kv_partiql_take(parser, "*") ? NULL : read_projection(parser);
     kv_partiql_expect(parser, "FROM");
-    statement->table = kv_partiql_name(parser);
+    statement->table = read_name(parser);
     if (kv_partiql_take(parser, ".")) {
-        statement->index = kv_partiql_name(parser);
+        statement->index = read_name(parser);
     }
     if (kv_partiql_is_at(parser, "WHERE")) {
         read_where(parser, statement);
@@ -139,7 +150,7 @@ static void read_exists(struct kv_partiql_parser *parser, struct kv_partiql_stat
 static void read_insert(struct kv_partiql_parser *parser, struct kv_partiql_statement *statement)
 {
     kv_partiql_expect(parser, "INTO");
-    statement->table = kv_partiql_name(parser);
+    statement->table = read_name(parser);
     kv_partiql_expect(parser, "VALUE");
     statement->item = kv_partiql_literal(parser, 0);
     if (statement->item && statement->item->type != KV_DYNAMO_M) {
@@ -233,7 +244,7 @@ static enum kv_dynamo_returned read_returning(struct kv_partiql_parser *parser)
 
 static void read_update(struct kv_partiql_parser *parser, struct kv_partiql_statement *statement)
 {
-    statement->table = kv_partiql_name(parser);
+    statement->table = read_name(parser);
     read_changes(parser, statement);
     read_where(parser, statement);
     statement->returned = read_returning(parser);
@@ -241,7 +252,7 @@ static void read_update(struct kv_partiql_parser *parser, struct kv_partiql_stat
 
 static void read_from(struct kv_partiql_parser *parser, struct kv_partiql_statement *statement)
 {
-    statement->table = kv_partiql_name(parser);
+    statement->table = read_name(parser);
     read_where(parser, statement);
     read_changes(parser, statement);
     statement->returned = read_returning(parser);
@@ -250,7 +261,7 @@ static void read_from(struct kv_partiql_parser *parser, struct kv_partiql_statem
 static void read_delete(struct kv_partiql_parser *parser, struct kv_partiql_statement *statement)
 {
     kv_partiql_expect(parser, "FROM");
-    statement->table = kv_partiql_name(parser);
+    statement->table = read_name(parser);
     read_where(parser, statement);
     statement->returned = read_returning(parser);
     if (statement->returned > KV_DYNAMO_ALL_OLD) {
