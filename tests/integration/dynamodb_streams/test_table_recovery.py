@@ -23,7 +23,7 @@ def test_an_imported_table_gets_its_times_back(node, tmp_path):
     table.put(p="a", ends=int(time.time()) + 3600)
     ends_ms = stored(table, "i")[0].expires_at_ms
     lines = kvctl(node, "export", "--lines", f"dynamodb/{table.name}/")
-    file.write_text(lines.replace('"$ttl_ms":', '"$ttl_ms":1'))  # as if exported hours ago
+    file.write_text(lines.replace('"$ttl_ms": ', '"$ttl_ms": 1'))  # as if exported hours ago
     delete_table(table)
     kvctl(node, "import", "--lines", file)
     assert stored(table, "i")[0].expires_at_ms > ends_ms + 3600_000
