@@ -114,17 +114,22 @@ static int32_t code_unit_at(struct kv_slice text, size_t at)
  * a surrogate pair. */
 static size_t read_escape(struct kv_slice text, size_t at, uint32_t *ret_character)
 {
-    static const char letters[] = "\"\\/bfnrt";
-    static const char meanings[] = "\"\\/\b\f\n\r\t";
-    const char *letter =
-        text.size - at > 1 ? memchr(letters, text.data[at + 1], sizeof letters - 1) : NULL;
-    const int32_t unit = code_unit_at(text, at);
-    const int32_t low = unit >= 0xd800 && unit < 0xdc00 ? code_unit_at(text, at + 6) : -1;
+    static const uint8_t meanings[256] = {['"'] = '"',
+                                          ['\\'] = '\\',
+                                          ['/'] = '/',
+                                          ['b'] = '\b',
+                                          ['f'] = '\f',
+                                          ['n'] = '\n',
+                                          ['r'] = '\r',
+                                          ['t'] = '\t'};
+    int32_t unit, low;
 
-    if (letter) {
-        *ret_character = (uint8_t)meanings[letter - letters];
+    *ret_character = text.size - at > 1 ? meanings[text.data[at + 1]] : 0;
+    if (*ret_character != 0) {
         return 2;
     }
+    unit = code_unit_at(text, at);
+    low = unit >= 0xd800 && unit < 0xdc00 ? code_unit_at(text, at + 6) : -1;
     if (low >= 0xdc00 && low < 0xe000) {
         *ret_character = 0x10000 + ((uint32_t)(unit - 0xd800) << 10) + (uint32_t)(low - 0xdc00);
         return 12;
@@ -192,7 +197,12 @@ size_t kv_json_unescape(const struct kv_json_token *token, uint8_t *to)
             i += read_escape(raw, i, &character);
             size += kv_utf8_put(to + size, is_surrogate(character) ? 0xfffd : character);
         } else {
-            to[size++] = raw.data[i++];
+            const uint8_t *next = memchr(raw.data + i, '\\', raw.size - i);
+            const size_t run = (next ? (size_t)(next - raw.data) : raw.size) - i;
+
+            memmove(to + size, raw.data + i, run);
+            size += run;
+            i += run;
         }
     }
     return size;

@@ -4,19 +4,15 @@
 
 #include <string.h>
 
-enum { CAPACITY_MIN = 4, PIECE_BYTES = 64 * 1024, SORTED_ELEMENT_BYTES_MAX = 64 };
+enum { CAPACITY_MIN = 8, PIECE_BYTES = 64 * 1024, SORTED_ELEMENT_BYTES_MAX = 64 };
 
-void *kv_dynamo_grow(
+void *kv_dynamo_enlarge(
     struct kv_dynamo_work *work, void *array, size_t count, size_t size, size_t *capacity)
 {
     const size_t larger = count > 0 ? 2 * count : CAPACITY_MIN;
     const size_t bytes = count * size;
-    uint8_t *copy;
+    uint8_t *copy = kv_dynamo_alloc(work, larger, size);
 
-    if (count < *capacity && kv_dynamo_ok(work)) {
-        return array;
-    }
-    copy = kv_dynamo_alloc(work, larger, size);
     if (!copy) {
         return NULL;
     }
