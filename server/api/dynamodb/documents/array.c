@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-enum { CAPACITY_MIN = 8, PIECE_BYTES = 64 * 1024, SORTED_ELEMENT_BYTES_MAX = 64 };
+enum { CAPACITY_MIN = 4, PIECE_BYTES = 64 * 1024, SORTED_ELEMENT_BYTES_MAX = 64 };
 
 void *kv_dynamo_enlarge(
     struct kv_dynamo_work *work, void *array, size_t count, size_t size, size_t *capacity)

@@ -1,5 +1,6 @@
 #include "server/api/dynamodb/documents/json.h"
 
+#include "common/inline.h"
 #include "common/text/number.h"
 #include "server/api/dynamodb/documents/array.h"
 
@@ -203,7 +204,8 @@ struct kv_dynamo_list kv_dynamo_json_parse(struct kv_dynamo_work *work, struct k
     return kv_dynamo_object(work, &whole);
 }
 
-const struct kv_dynamo_json *kv_dynamo_find(struct kv_dynamo_list object, const char *name)
+KV_INLINE const struct kv_dynamo_json *kv_dynamo_find(struct kv_dynamo_list object,
+                                                      const char *name)
 {
     const size_t size = strlen(name);
 

@@ -76,8 +76,13 @@ static struct kv_slice label_of(const struct kv_dynamo_instruction *operand)
 
 static void append(struct kv_dynamo_builder *builder, struct kv_dynamo_instruction instruction)
 {
+    enum { FIRST_CAPACITY = 8 }; /* holds two comparisons */
     struct kv_dynamo_program *program = &builder->program;
 
+    if (!program->code) {
+        program->code = kv_dynamo_alloc(builder->work, FIRST_CAPACITY, sizeof instruction);
+        builder->code_capacity = FIRST_CAPACITY;
+    }
     program->code = kv_dynamo_grow(
         builder->work, program->code, program->n_code, sizeof instruction, &builder->code_capacity);
     if (!program->code) {
