@@ -350,7 +350,7 @@ WRONG = {
     "SELECT a.x, b.x FROM @": "identifiers in select clause: x", "SELECT a, a.b FROM @": "overlap",
     'SELECT "" FROM @': "empty", "SELECT a[-1] FROM @": "token: -", "SELECT a[*] FROM @": "*",
     f"SELECT a{'.a' * 32} FROM @": "nesting", "SELECT * FROM ab": "TableName",
-    "SELECT * FROM my-table": "token: -", 'SELECT * FROM "a/b"': "TableName",
+    'SELECT * FROM "a/b"': "TableName",
     "SELECT * FROM my-table": "double quotes",
     "SELECT * FROM @ x": "token: x", "SELECT * FROM @ LIMIT 1": "parameter Limit",
     "SELECT * FROM @; SELECT * FROM @": "token: SELECT", "SELECT * FROM @ /* x": "not closed",
