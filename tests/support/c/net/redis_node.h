@@ -42,4 +42,32 @@ const struct kv_shard_table *kv_node_shard_table(const struct kv_node *node)
     return NULL;
 }
 
+/* The keeper of DynamoDB's tables finds none, so it calls none of the next three. */
+bool kv_node_may_have_prefix(struct kv_node *node, struct kv_slice prefix)
+{
+    (void)node, (void)prefix;
+    return false;
+}
+
+bool kv_node_peek(struct kv_node *node,
+                  const Kv__Request *request,
+                  kv_machine_reply_fn fn,
+                  void *arg)
+{
+    (void)node, (void)request, (void)fn, (void)arg;
+    return false;
+}
+
+bool kv_node_may_report(const struct kv_node *node, const struct kv_node_report *report)
+{
+    (void)node, (void)report;
+    return false;
+}
+
+bool kv_node_report(struct kv_node *node, struct kv_node_report *report, const Kv__Request *request)
+{
+    (void)node, (void)report, (void)request;
+    return false;
+}
+
 #endif
