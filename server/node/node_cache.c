@@ -45,6 +45,12 @@ static bool can_peek(const struct kv_node *node)
     return !node->dead && !node->memory.has_no_state && !kv_node_is_paused(node);
 }
 
+/* The node asks for no next page at the same revision, so its reads must hold no history. */
+static void end_peek(struct kv_node *node)
+{
+    (void)kv_machine_take_needed_revision(node->machine);
+}
+
 bool kv_node_peek(struct kv_node *node,
                   const Kv__Request *request,
                   kv_machine_reply_fn fn,
@@ -53,7 +59,9 @@ bool kv_node_peek(struct kv_node *node,
     if (!can_peek(node)) {
         return false;
     }
+    kv_hold_note_reads(node);
     kv_machine_read(node->machine, request, fn, arg);
+    end_peek(node);
     return true;
 }
 
@@ -71,16 +79,20 @@ bool kv_node_may_have_prefix(struct kv_node *node, struct kv_slice prefix)
     Kv__Range range = KV__RANGE__INIT;
     struct kv_range_stream stream = {0};
     struct kv_error error;
+    int status;
 
     keys.start = kv_proto_of_slice(prefix);
     keys.special = KV__KEY_RANGE__SPECIAL__PREFIX;
     range.range = &keys;
     range.limit = 1;
     range.keys_only = true;
-    return !can_peek(node) ||
-           kv_machine_range_piece(node->machine, &range, &stream, 1, ignore_piece, NULL, &error) !=
-               0 ||
-           stream.returned > 0;
+    if (!can_peek(node)) {
+        return true;
+    }
+    kv_hold_note_reads(node);
+    status = kv_machine_range_piece(node->machine, &range, &stream, 1, ignore_piece, NULL, &error);
+    end_peek(node);
+    return status != 0 || stream.returned > 0;
 }
 
 /* Sets no timer: only writes evict, and each of them causes a turn on every node. */

@@ -19,6 +19,15 @@ static void note_need(struct kv_node *node, int64_t revision)
                  base_of(node));
 }
 
+void kv_hold_note_reads(struct kv_node *node)
+{
+    const int64_t read = kv_machine_take_needed_revision(node->machine);
+
+    if (read != 0) {
+        note_need(node, read);
+    }
+}
+
 static bool is_open(const struct kv_node *node, const struct kv_watch *watch)
 {
     const struct kv_key_span span = kv_event_query_span(&watch->group->query);
@@ -70,14 +79,11 @@ static int64_t lowest_needed(const struct kv_node *node, uint64_t now_ms)
 void kv_hold_turn(struct kv_node *node)
 {
     struct kv_hold_proposer *holds = &node->watches.holds;
-    const int64_t read = kv_machine_take_needed_revision(node->machine);
     Kv__HistoryHold hold = KV__HISTORY_HOLD__INIT;
     Kv__Request request = KV__REQUEST__INIT;
     uint64_t now_ms;
 
-    if (read != 0) {
-        note_need(node, read);
-    }
+    kv_hold_note_reads(node);
     if (!kv_machine_wants_holds(node->machine) || !kv_node_may_report(node, &node->reads.report)) {
         return;
     }

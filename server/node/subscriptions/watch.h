@@ -68,5 +68,7 @@ void kv_watch_forget_piece(struct kv_node *node);
 void kv_hold_note_watch(struct kv_node *node, const struct kv_watch *watch, int64_t revision);
 /* Proposes a hold, if one is due. */
 void kv_hold_turn(struct kv_node *node);
+/* Notes the revision that the reads since the last call need for their next pages. */
+void kv_hold_note_reads(struct kv_node *node);
 
 #endif
