@@ -85,6 +85,7 @@ struct app {
     struct kv_addresses addresses;
     struct kv_membership membership; /* with --join */
     uint64_t published_ms;
+    uint64_t published_version; /* of the machine: threads refuse newer features by it */
     bool publish_due;
     bool stopping;       /* told to */
     bool node_stopped;   /* nothing is under way */
@@ -274,6 +275,7 @@ static void publish(struct app *app)
 
     get_status(app, &status);
     app->publish_due = false;
+    app->published_version = status.machine_version;
     app->published_ms = uv_now(&app->loop);
     kv_server_publish(app->server, &status);
     kv_vitals_turn(&app->vitals, app->node, app->server, &status);
@@ -402,6 +404,7 @@ static void on_check(uv_check_t *check)
     kv_users_host_turn(&app->users, app->node);
     /* What changes without a notice, as a setting by another node's client, is soon told too. */
     if (kv_server_wants_status(app->server) || app->publish_due ||
+        kv_machine_version(kv_node_machine(app->node)) != app->published_version ||
         uv_now(&app->loop) - app->published_ms >= PUBLISH_INTERVAL_MS) {
         publish(app);
     }
