@@ -258,6 +258,10 @@ bool kv_command_has_password(const Kv__Request *request)
 
 static bool may_grow(const Kv__Request *request)
 {
+    if (request->command_case == KV__REQUEST__COMMAND_JSON_EDIT) {
+        return request->json_edit->n_values > 0 ||
+               request->json_edit->operation == KV__JSON_EDIT__OPERATION__TOGGLE;
+    }
     return kv_command_flags(request) & KV_GROWS && is_write(request);
 }
 

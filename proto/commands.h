@@ -55,6 +55,8 @@ enum kv_command_flags {
     X(set_range, SET_RANGE, WRITE, KV_IN_TXN | KV_GROWS, WRITES)                     \
     X(get_many, GET_MANY, READ, KV_IN_TXN, OWN)                                      \
     X(put_many, PUT_MANY, WRITE, KV_IN_TXN | KV_GROWS, OWN)                          \
+    X(json_read, JSON_READ, READ, KV_IN_TXN, READS)                                  \
+    X(json_edit, JSON_EDIT, WRITE, KV_IN_TXN | KV_GROWS, BOTH)                       \
     /* any type */                                                                   \
     X(delete, DELETE, WRITE, KV_IN_TXN, OWN)                                         \
     X(exists, EXISTS, READ, KV_IN_TXN, OWN)                                          \

@@ -1,5 +1,5 @@
-/* What the state machine, the node and the front of redis agree on: the keys of databases, and the
- * bits of the setting keyspace-events. */
+/* What the state machine, the node and the front of redis agree on: the keys of databases, the
+ * mark of JSON documents, and the bits of the setting keyspace-events. */
 #ifndef KV_PROTO_KEYSPACE_H
 #define KV_PROTO_KEYSPACE_H
 
@@ -36,6 +36,11 @@ static inline uint8_t kv_keyspace_split(struct kv_slice *key)
     }
     return database;
 }
+
+/* The flags of a string that is a JSON document for clients of Redis, from this machine version on.
+ * The upper bits are random. The lower 34 bits are those of Memcached's items, and are zero. */
+#define KV_JSON_MARK UINT64_C(0x6a3d91c000000000)
+enum { KV_JSON_VERSION = 12 };
 
 /* What INFO shows of the keys. */
 struct kv_keyspace_counts {

@@ -493,6 +493,10 @@ void kv_redis_write_failure(const struct kv_redis_call *call,
         kv_redis_write_error(out, KV_REDIS_OOM " A disk is full: %s", reply->message);
         return;
     }
+    if (reply->hint && reply->hint->json_error[0] != '\0') {
+        kv_redis_write_json_error(reply, out);
+        return;
+    }
     if (reply->hint && reply->hint->hll_fault != KV__HLL_FAULT__HLL_FAULT_NONE) {
         kv_redis_write_error(out,
                              reply->hint->hll_fault == KV__HLL_FAULT__HLL_FAULT_HEADER

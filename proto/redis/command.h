@@ -88,6 +88,10 @@ static inline uint32_t kv_redis_key_word(const struct kv_redis_key_words *keys, 
     return i == 0 ? keys->first : keys->second + (i - 1) * keys->step;
 }
 
+/* --- json_render.c --- */
+/* Writes the error of a reply that has Hint.json_error. */
+void kv_redis_write_json_error(const Kv__Reply *reply, struct kv_redis_out *out);
+
 /* --- key_flags.c --- */
 /* Returns the key flags of a command for its first key, or for the others. The command is at word 2
  * of the call. */

@@ -28,7 +28,7 @@
     X(AT_STREAM, "@stream") X(AT_PUBSUB, "@pubsub") X(AT_ADMIN, "@admin") X(AT_FAST, "@fast")      \
     X(AT_SLOW, "@slow") X(AT_BLOCKING, "@blocking") X(AT_DANGEROUS, "@dangerous")                  \
     X(AT_CONNECTION, "@connection") X(AT_TRANSACTION, "@transaction")                              \
-    X(AT_SCRIPTING, "@scripting")
+    X(AT_SCRIPTING, "@scripting") X(AT_JSON, "@json")
 
 /* How a command differs from the others that share its functions. */
 #define KV_REDIS_VARIANT_MAP(X)                                                                    \
@@ -123,6 +123,7 @@ enum kv_redis_keys {
     KV_REDIS_KEYS_ALL,             /* from the first to the last */
     KV_REDIS_KEYS_FROM_SECOND,     /* from the second to the last */
     KV_REDIS_KEYS_PAIRS,           /* every other one, from the first on */
+    KV_REDIS_KEYS_TRIPLES,         /* every third one */
     KV_REDIS_KEYS_BEFORE_LAST,     /* all but the last */
     KV_REDIS_KEYS_ONE_AND_STORE,   /* the first, and the one after the last STORE or STOREDIST */
     KV_REDIS_KEYS_COUNTED,         /* the first is their number */
@@ -171,6 +172,7 @@ struct kv_redis_command {
     uint32_t also_in, not_in;
     /* The machine versions from which scripts know it, and may call it; 0: all versions. */
     uint8_t since, called_since;
+    uint8_t operation; /* of JsonRead or JsonEdit */
     void (*translate)(struct kv_redis_call *call);
     void (*render)(const struct kv_redis_call *call,
                    const Kv__Reply *reply,

@@ -29,6 +29,7 @@ static const struct {
     {KV_REDIS_AT_CONNECTION, "connection", 0},
     {KV_REDIS_AT_TRANSACTION, "transactions", 0},
     {KV_REDIS_AT_SCRIPTING, "scripting", 0},
+    {KV_REDIS_AT_JSON, "json", 0},
     {KV_REDIS_AT_READ, "", KV_REDIS_FLAG_READONLY},
     {KV_REDIS_AT_WRITE, "", KV_REDIS_FLAG_WRITE},
     {KV_REDIS_AT_PUBSUB, "", KV_REDIS_FLAG_PUBSUB},

@@ -29,6 +29,9 @@ enum {
     REPLACES = OW | UPDATE,
 };
 
+#define JSON_READ(name) .since = 12, .operation = KV__JSON_READ__OPERATION__##name
+#define JSON_EDIT(name) .since = 12, .operation = KV__JSON_EDIT__OPERATION__##name
+
 static const struct kv_redis_command table[] = {
 #define ROW(name_, arity_, group_, flags_, needs_, keys_, translate_, render_, ...) \
     {.name = (name_),                                                               \

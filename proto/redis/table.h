@@ -277,6 +277,52 @@
       GRANTS, ONE, incrbyfloat, element, ERROR)                                                    \
     X("info", -1, "server", LOADING | STALE, LOGIN, NONE, info, none, ERROR, .traits = IN_SCRIPTS, \
       .also_in = AT_DANGEROUS)                                                                     \
+    X("json.arrappend", -4, "json", WRITE | DENYOOM, GRANTS, ONE, json_values, json_edit, RENDER,  \
+      JSON_EDIT(ARRAPPEND))                                                                        \
+    X("json.arrindex", -4, "json", READONLY, GRANTS, ONE, json_arrindex, json_read, RENDER,        \
+      JSON_READ(ARRINDEX))                                                                         \
+    X("json.arrinsert", -5, "json", WRITE | DENYOOM, GRANTS, ONE, json_arrinsert, json_edit,       \
+      RENDER, JSON_EDIT(ARRINSERT))                                                                \
+    X("json.arrlen", -2, "json", READONLY, GRANTS, ONE, json_read, json_read, RENDER,              \
+      JSON_READ(ARRLEN))                                                                           \
+    X("json.arrpop", -2, "json", WRITE, GRANTS, ONE, json_arrpop, json_edit, RENDER,               \
+      JSON_EDIT(ARRPOP))                                                                           \
+    X("json.arrtrim", 5, "json", WRITE, GRANTS, ONE, json_arrtrim, json_edit, RENDER,              \
+      JSON_EDIT(ARRTRIM))                                                                          \
+    X("json.clear", -2, "json", WRITE, GRANTS, ONE, json_edit, json_edit, RENDER,                  \
+      JSON_EDIT(CLEAR))                                                                            \
+    X("json.debug", -2, "json", 0, LOGIN, NONE, container, none, ERROR, .since = 12)               \
+    X("json.debug|memory", -3, "json", READONLY, GRANTS, ONE, json_read, json_read, RENDER,        \
+      JSON_READ(MEMORY))                                                                           \
+    X("json.del", -2, "json", WRITE, GRANTS, ONE, json_edit, json_edit, ZERO, JSON_EDIT(DEL))      \
+    X("json.forget", -2, "json", WRITE, GRANTS, ONE, json_edit, json_edit, ZERO, JSON_EDIT(DEL))   \
+    X("json.get", -2, "json", READONLY, GRANTS, ONE, json_get, json_get, NIL, JSON_READ(GET))      \
+    X("json.merge", -4, "json", WRITE | DENYOOM, GRANTS, ONE, json_set, json_set, ERROR,           \
+      JSON_EDIT(MERGE))                                                                            \
+    X("json.mget", -3, "json", READONLY, GRANTS, BEFORE_LAST, json_mget, json_mget, ERROR,         \
+      JSON_READ(GET))                                                                              \
+    X("json.mset", -4, "json", WRITE | DENYOOM, GRANTS, TRIPLES, json_mset, ok, ERROR,             \
+      JSON_EDIT(MSET))                                                                             \
+    X("json.numincrby", 4, "json", WRITE, GRANTS, ONE, json_values, json_edit, RENDER,             \
+      JSON_EDIT(NUMINCRBY))                                                                        \
+    X("json.nummultby", 4, "json", WRITE, GRANTS, ONE, json_values, json_edit, RENDER,             \
+      JSON_EDIT(NUMMULTBY))                                                                        \
+    X("json.objkeys", -2, "json", READONLY, GRANTS, ONE, json_read, json_read, RENDER,             \
+      JSON_READ(OBJKEYS))                                                                          \
+    X("json.objlen", -2, "json", READONLY, GRANTS, ONE, json_read, json_read, RENDER,              \
+      JSON_READ(OBJLEN))                                                                           \
+    X("json.resp", -2, "json", READONLY, GRANTS, ONE, json_read, json_read, RENDER,                \
+      JSON_READ(RESP))                                                                             \
+    X("json.set", -4, "json", WRITE | DENYOOM, GRANTS, ONE, json_set, json_set, ERROR,             \
+      JSON_EDIT(SET))                                                                              \
+    X("json.strappend", -3, "json", WRITE | DENYOOM, GRANTS, ONE, json_strappend, json_edit,       \
+      RENDER, JSON_EDIT(STRAPPEND))                                                                \
+    X("json.strlen", -2, "json", READONLY, GRANTS, ONE, json_read, json_read, RENDER,              \
+      JSON_READ(STRLEN))                                                                           \
+    X("json.toggle", 3, "json", WRITE | DENYOOM, GRANTS, ONE, json_edit, json_edit, RENDER,        \
+      JSON_EDIT(TOGGLE))                                                                           \
+    X("json.type", -2, "json", READONLY, GRANTS, ONE, json_read, json_read, RENDER,                \
+      JSON_READ(TYPE))                                                                             \
     X("keys", 2, "generic", READONLY, GRANTS, NONE, keys, keys, ERROR, .also_in = AT_DANGEROUS)    \
     X("lastsave", 1, "server", LOADING | STALE | FAST, LOGIN, NONE, lastsave, none, ERROR,         \
       .also_in = AT_ADMIN | AT_DANGEROUS)                                                          \

@@ -22,8 +22,8 @@ OF_LIBKV = {
     "subscribers_set",
     "restored",
 }
-# Only clients of Redis know databases, and count subscribers.
-OF_REDIS = {"database_swap", "subscribers"}
+# Only clients of Redis know databases and JSON paths, and count subscribers.
+OF_REDIS = {"database_swap", "subscribers", "json_read", "json_edit"}
 # The router, the mover and `kvctl shard` send them: tests/integration/shards has their tests.
 OF_SHARDS = {"shard_get", "shard_set", "shard_report", "move_step", "move_read", "move_write"}
 OF_SHARDS |= {"link_publish", "link_read", "link_hello", "link_report"}

@@ -67,6 +67,8 @@ static struct positions positions_of(const struct kv_redis_command *command)
         return (struct positions){first + 1, -1, 1};
     case KV_REDIS_KEYS_PAIRS:
         return (struct positions){first, -1, 2};
+    case KV_REDIS_KEYS_TRIPLES:
+        return (struct positions){first, -1, 3};
     case KV_REDIS_KEYS_BEFORE_LAST:
         return (struct positions){first, -2, 1};
     case KV_REDIS_KEYS_ONE_AND_STORE:

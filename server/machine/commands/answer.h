@@ -19,6 +19,7 @@ struct kv_answer {
         Kv__AppendResult append;
         Kv__StrLenResult strlen;
         Kv__GetRangeResult get_range;
+        Kv__JsonResult json;
         Kv__DeleteResult delete_;
         Kv__ExistsResult exists;
         Kv__CountResult count;

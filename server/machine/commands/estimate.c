@@ -1,6 +1,7 @@
 /* What a write will cost, told before it is proposed: so that the leader can see to it that others
  * do not wait for long. A wrong guess costs time, and nothing else. */
 #include "server/machine/commands/command.h"
+#include "server/machine/commands/types/json.h"
 #include "server/machine/commands/types/removals.h"
 #include "server/machine/store/deadlines.h"
 #include "server/machine/store/shards/moves.h"
@@ -62,6 +63,14 @@ static uint64_t estimate_pages(const struct kv_machine *machine, ProtobufCBinary
     const struct kv_record *record = kv_store_peek(&machine->store, kv_slice_of_proto(key));
 
     return kv_record_is_paged(record) ? kv_record_length(record) / KV_PAGE_BYTES : 0;
+}
+
+/* A command on a JSON document reads all of its text. */
+static uint64_t estimate_json(const struct kv_machine *machine, ProtobufCBinaryData key)
+{
+    const struct kv_record *record = kv_store_peek(&machine->store, kv_slice_of_proto(key));
+
+    return record ? kv_record_length(record) / KV_JSON_ELEMENT_STEPS : 0;
 }
 
 static uint64_t
@@ -171,6 +180,10 @@ static uint64_t estimate_other(const struct kv_machine *machine, const Kv__Reque
                (request->append->front ? estimate_pages(machine, request->append->key) : 0);
     case KV__REQUEST__COMMAND_SET_RANGE:
         return estimate_edit(machine, request->set_range->key, request->set_range->offset);
+    case KV__REQUEST__COMMAND_JSON_READ:
+        return estimate_json(machine, request->json_read->key);
+    case KV__REQUEST__COMMAND_JSON_EDIT:
+        return estimate_json(machine, request->json_edit->key);
     case KV__REQUEST__COMMAND_BITS:
         return request->bits->n_fields +
                estimate_edit(machine, request->bits->key, kv_bits_reach(request->bits));

@@ -13,6 +13,7 @@ enum {
     TRIMS = 4,    /* `xtrim` follows */
     REPLACES = 8, /* `new` also precedes it when the key existed */
     REPEATS = 16, /* a key that is written twice has two events */
+    NO_DEL = 32,  /* with REMOVES: no `del` follows */
 };
 
 struct event {
@@ -121,6 +122,29 @@ static const char *group_name(Kv__GroupAction action)
                                                     : "xgroup-destroy";
 }
 
+static const char *json_name(Kv__JsonEdit__Operation operation)
+{
+    static const char *const names[] = {
+        [KV__JSON_EDIT__OPERATION__SET] = "json.set",
+        [KV__JSON_EDIT__OPERATION__SET_NX] = "json.set",
+        [KV__JSON_EDIT__OPERATION__SET_XX] = "json.set",
+        [KV__JSON_EDIT__OPERATION__MSET] = "json.mset",
+        [KV__JSON_EDIT__OPERATION__MERGE] = "json.merge",
+        [KV__JSON_EDIT__OPERATION__DEL] = "json.del",
+        [KV__JSON_EDIT__OPERATION__CLEAR] = "json.clear",
+        [KV__JSON_EDIT__OPERATION__TOGGLE] = "json.toggle",
+        [KV__JSON_EDIT__OPERATION__NUMINCRBY] = "json.numincrby",
+        [KV__JSON_EDIT__OPERATION__NUMMULTBY] = "json.nummultby",
+        [KV__JSON_EDIT__OPERATION__STRAPPEND] = "json.strappend",
+        [KV__JSON_EDIT__OPERATION__ARRAPPEND] = "json.arrappend",
+        [KV__JSON_EDIT__OPERATION__ARRINSERT] = "json.arrinsert",
+        [KV__JSON_EDIT__OPERATION__ARRPOP] = "json.arrpop",
+        [KV__JSON_EDIT__OPERATION__ARRTRIM] = "json.arrtrim",
+    };
+
+    return names[operation];
+}
+
 #define EVENT(tag, ...)                                   \
     case KV__REQUEST__COMMAND_##tag:                      \
         *ret_event = (struct event){.kind = __VA_ARGS__}; \
@@ -139,6 +163,7 @@ static void find_string_event(const Kv__Request *request, struct event *ret_even
         EVENT(BIT_COMBINE, '$', "set");
         EVENT(HLL_ADD, '$', "pfadd");
         EVENT(HLL_MERGE, '$', "pfadd", 0, &request->hll_merge->key);
+        EVENT(JSON_EDIT, 'd', json_name(request->json_edit->operation), REMOVES | NO_DEL);
         EVENT(COPY, 'g', "copy_to", REPLACES);
         EVENT(RESTORE, 'g', "restore", REPLACES);
         EVENT(PERSIST, 'g', "persist");
@@ -234,7 +259,9 @@ static void name_record(struct kv_machine *machine,
         if (event->flags & REMOVES) {
             kv_changes_add_notice(machine, record, event->kind, event->name);
         }
-        kv_changes_add_notice(machine, record, 'g', "del");
+        if (!(event->flags & NO_DEL)) {
+            kv_changes_add_notice(machine, record, 'g', "del");
+        }
         return;
     }
     if (is_new || (event->flags & REPLACES)) {

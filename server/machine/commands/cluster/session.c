@@ -370,11 +370,15 @@ keep(const struct kv_machine *machine, const struct kv_sessions_one *one, Kv__Re
     return kept;
 }
 
-/* The code alone does not tell which stream or group is missing, or where a slot is. */
+/* The code alone does not tell which stream or group is missing, what is wrong with a JSON command,
+ * or where a slot is. */
 static Kv__Hint *kept_hint(const Kv__Reply *reply)
 {
-    return reply->hint && (reply->hint->key.len > 0 || reply->code == KV__CODE__MOVED) ? reply->hint
-                                                                                       : NULL;
+    const Kv__Hint *hint = reply->hint;
+
+    return hint && (hint->key.len > 0 || hint->json_error[0] || reply->code == KV__CODE__MOVED)
+               ? reply->hint
+               : NULL;
 }
 
 static Kv__Reply *without_words(struct kv_machine *machine, const Kv__Reply *reply);
