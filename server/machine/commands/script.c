@@ -21,6 +21,7 @@ enum {
     PRESENT_BYTES = 2,       /* of one boolean in a reply */
     LONG_ELEMENT_BYTES = 1024,
     COMPARED_STEP_BYTES = 256,
+    JSON_WORK_PER_ELEMENT = 4, /* of a script, which takes about 1 us */
     /* From this version on, each element that a call works on gives back a part of script-steps. So
      * many bytes of the store pay for one such element. */
     REFUNDS_VERSION = 12,
@@ -366,14 +367,26 @@ static int weigh_key(void *arg, const struct kv_need *need)
     return 0;
 }
 
+/* JSON.MGET and JSON.MSET are transactions. */
+static bool is_of_json(const Kv__Request *request)
+{
+    if (request->command_case == KV__REQUEST__COMMAND_TXN && request->txn->n_then > 0) {
+        request = request->txn->then[0];
+    }
+    return request->command_case == KV__REQUEST__COMMAND_JSON_READ ||
+           request->command_case == KV__REQUEST__COMMAND_JSON_EDIT;
+}
+
 /* An element is one unit of work, whatever its size. So a loop of calls that compare long elements
  * could run for hours. They cost steps by the mean size in their collection. A bitmap costs
- * steps by its bytes. */
+ * steps by its bytes, and a JSON command by its work. */
 static void charge_long_elements(struct script *script, const Kv__Request *request, uint64_t work)
 {
     struct weighing weighing = {.store = &script->machine->store, .n_elements = work - 1};
 
-    if (work > 1 && kv_machine_version(script->machine) >= 11) {
+    if (work > 1 && is_of_json(request)) {
+        script->own_elements += work / JSON_WORK_PER_ELEMENT;
+    } else if (work > 1 && kv_machine_version(script->machine) >= 11) {
         (void)kv_command_needs(request, weigh_key, &weighing);
         script->own_elements += weighing.bytes / COMPARED_STEP_BYTES / KV_LUA_STEPS_PER_ELEMENT;
     }
