@@ -3,6 +3,7 @@
 #include "common/bytes.h"
 #include "common/format.h"
 #include "common/text/json_records.h"
+#include "proto/keyspace.h"
 
 #include <stdarg.h>
 #include <stdlib.h>
@@ -265,10 +266,16 @@ const struct kvctl_entry *kvctl_document_find(const struct kvctl_document *docum
                    compare_entries);
 }
 
+/* An edit by JSON.SET adds the mark, which is no change of a configuration. */
+static uint64_t compared_flags(const struct kvctl_entry *entry)
+{
+    return entry->flags == KV_JSON_MARK ? 0 : entry->flags;
+}
+
 bool kvctl_entry_equal(const struct kvctl_entry *a, const struct kvctl_entry *b)
 {
     if (a->type != b->type || a->counter != b->counter || a->n_elements != b->n_elements ||
-        a->flags != b->flags || !kvctl_bytes_equal(a->value, b->value)) {
+        compared_flags(a) != compared_flags(b) || !kvctl_bytes_equal(a->value, b->value)) {
         return false;
     }
     for (size_t i = 0; i < a->n_elements; i++) {

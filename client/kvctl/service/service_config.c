@@ -136,6 +136,7 @@ static void keep_simple(struct kvctl_document *document)
         if (entry->type == KV_TYPE_STRING || entry->type == KV_TYPE_COUNTER) {
             document->entries[n] = *entry;
             document->entries[n].ttl_ms = 0;
+            document->entries[n].flags = 0;
             document->entries[n++].lease_id = 0;
         }
     }
