@@ -103,8 +103,8 @@ static Kv__Request *win(struct kv_memcached_step *step)
         kv_memcached_if_cas(step, txn, KV__COMPARISON__COMPARE_EQUAL, (uint64_t)meta->due_cas);
     } else {
         kv_memcached_if_flags(step, txn, KV__COMPARISON__COMPARE_GREATER_EQUAL, KV_MEMCACHED_STALE);
+        kv_memcached_if_flags(step, txn, KV__COMPARISON__COMPARE_LESS, KV_MEMCACHED_WON);
     }
-    kv_memcached_if_flags(step, txn, KV__COMPARISON__COMPARE_LESS, KV_MEMCACHED_WON);
     kv_memcached_then(txn, kv_memcached_mark(step, UINT64_MAX, KV_MEMCACHED_WON, NULL));
     return txn;
 }
@@ -178,7 +178,7 @@ render_read(struct kv_memcached_call *call, const Kv__Reply *reply, struct kv_me
         return;
     }
     item = item_of(reply);
-    is_free = item.flags < KV_MEMCACHED_WON;
+    is_free = !(item.flags & KV_MEMCACHED_WON);
     if (is_free && !(item.flags & KV_MEMCACHED_STALE) && is_due(meta, &item)) {
         meta->due_cas = (int64_t)item.cas;
     }
