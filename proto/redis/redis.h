@@ -163,6 +163,7 @@ struct kv_redis_client {
     _Atomic uint32_t n_of_kind[KV_REDIS_KINDS];
     struct kv_redis_tracking tracking;
     bool lacks_channels; /* of an older cluster: PUBLISH makes a topic, and no event is notified */
+    bool lacks_json;     /* of an older cluster: no module is named */
     bool lacks_absent_since; /* of an older cluster: WATCH misses a key that came and went */
     /* The memory that one command has in the state machine, by which MULTI may be larger than a
      * request. 0 while the cluster has an older version. */
@@ -374,7 +375,7 @@ int kv_redis_monitor_take(struct kv_redis_client *client,
 /* Tells whether a call with a request is SYNC. */
 bool kv_redis_is_sync(const struct kv_redis_call *call);
 /* Returns what CONFIG SET rdb-target has chosen. Takes the host's lock. */
-enum kv_rdb_target kv_redis_rdb_target(struct kv_redis_host *host);
+enum kv_rdb_target kv_redis_rdb_target(struct kv_redis_host *host, bool *ret_has_json);
 
 /* --- cluster.c --- */
 

@@ -25,6 +25,7 @@ enum loss {
     FIELD_TTLS,
     ACTIVE_TIMES,
     OLDER_FORMS,
+    JSON_TYPES,
     LEASES,
     FLAGS,
     LIMITERS,
@@ -37,6 +38,7 @@ static const char *const loss_names[LOSSES] = {
     [FIELD_TTLS] = "TTLs of hash fields",
     [ACTIVE_TIMES] = "active times of stream consumers",
     [OLDER_FORMS] = "the form in which older servers read stream strings of 16378 or 2097146 bytes",
+    [JSON_TYPES] = "the type of JSON documents, which are strings unless the target has +json",
     [LEASES] = "leases of keys, which get the remaining time as their TTL",
     [FLAGS] = "Memcached flags of keys",
     [LIMITERS] = "rate limiters",
@@ -64,6 +66,7 @@ struct kv_rdb_export {
     struct kv_rdb_key key;
     uint64_t at; /* the offset in a string or an inline collection; the nodes of a stream so far */
     struct kv_string string;
+    bool is_document;
     struct kv_collection collection;
     struct kv_element_cursor elements;
     struct kv_machine_stream stream;
@@ -117,13 +120,40 @@ static void put_bytes(struct kv_rdb_export *rdb)
     }
     rdb->at += size;
     rdb->step = rdb->at < rdb->string.size ? put_bytes : put_key;
+    if (rdb->is_document && rdb->step == put_key) {
+        kv_rdb_end_document(&rdb->writer);
+    }
+}
+
+/* The mark proves nothing: APPEND keeps it. */
+static bool holds_document(const struct kv_rdb_export *rdb)
+{
+    const struct kv_string *string = &rdb->string;
+    uint8_t *copy;
+
+    if (string->size > KV_VALUE_BYTES_MAX) {
+        return false;
+    }
+    if (!kv_string_is_paged(string)) {
+        return kv_rdb_is_document(kv_slice_of(string->flat, string->size));
+    }
+    copy = kv_store_alloc(&rdb->machine->store, string->size);
+    kv_string_copy(&rdb->machine->store, string, 0, string->size, copy);
+    return kv_rdb_is_document(kv_slice_of(copy, string->size));
 }
 
 static void begin_string(struct kv_rdb_export *rdb)
 {
+    const bool is_marked = kv_record_life(rdb->record).flags == KV_JSON_MARK;
+
     rdb->string = kv_string_open(&rdb->machine->store, rdb->record);
     rdb->at = 0;
-    put_head(rdb, (struct kv_rdb_head){.type = KV__TYPE__TYPE_STRING, .count = rdb->string.size});
+    rdb->is_document = is_marked && rdb->options.has_json && holds_document(rdb);
+    rdb->losses[JSON_TYPES] += is_marked && !rdb->options.has_json;
+    put_head(rdb,
+             (struct kv_rdb_head){.type = KV__TYPE__TYPE_STRING,
+                                  .count = rdb->string.size,
+                                  .is_document = rdb->is_document});
     put_bytes(rdb);
 }
 
@@ -358,8 +388,8 @@ static void put_end(struct kv_rdb_export *rdb)
         kv_rdb_put_note(&rdb->writer, "%kvd-left-out", report->left_out);
     }
     kv_rdb_put_end(&rdb->writer);
-    report->needs_target =
-        rdb->losses[FIELD_TTLS] + rdb->losses[ACTIVE_TIMES] + rdb->losses[OLDER_FORMS] > 0;
+    report->needs_target = rdb->losses[FIELD_TTLS] || rdb->losses[ACTIVE_TIMES] ||
+                           rdb->losses[OLDER_FORMS] || rdb->losses[JSON_TYPES];
     report->is_complete = true;
 }
 
@@ -389,7 +419,7 @@ static bool describe_key(struct kv_rdb_export *rdb)
         return false;
     }
     rdb->losses[LEASES] += life.lease_id != 0;
-    rdb->losses[FLAGS] += life.flags != 0;
+    rdb->losses[FLAGS] += life.flags != 0 && life.flags != KV_JSON_MARK;
     return true;
 }
 

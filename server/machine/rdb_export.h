@@ -13,6 +13,7 @@ struct kv_rdb_export;
 
 struct kv_rdb_export_options {
     enum kv_rdb_target target;
+    bool has_json;          /* the target has the JSON module; else documents are strings */
     struct kv_slice prefix; /* not empty: only the keys that begin so, and no libraries; borrowed */
     bool skips_keys;        /* only the libraries */
     uint64_t unix_ms;       /* the present time, for a state without the setting `epoch` */
@@ -25,7 +26,7 @@ struct kv_rdb_export_report {
     uint64_t n_keys;
     uint64_t size_bytes;
     /* Of a complete file: what it lacks, as "rate limiters (2), ..."; "": nothing. */
-    char left_out[640];
+    char left_out[768];
     bool needs_target; /* a file for another target would have some of that */
 };
 
@@ -36,7 +37,7 @@ int kv_rdb_export_open(const struct kv_rdb_export_options *options,
 void kv_rdb_export_close(struct kv_rdb_export *rdb);
 
 /* Appends the next piece of a file that is not complete. A piece has at most 256 KiB and one
- * element, and may be empty. It takes a few milliseconds.
+ * element, and may be empty. It takes a few milliseconds, and the time to check one JSON document.
  *
  * Each call gets the same machine, which nothing else reads or changes from the first call on.
  * After an error the export can only be closed.

@@ -29,6 +29,8 @@ static const char usage[] =
     "fields. The targets redis and valkey have them. The target older is for servers before Redis\n"
     "8.8 and Valkey 9.1, which read some streams differently. Standard error names what is left\n"
     "out. With --prefix the file has only those keys, and no function library.\n\n"
+    "JSON documents are strings in the file. For a server with the JSON module, add +json to the\n"
+    "target, as in redis+json.\n\n"
     "Exit codes: 0 done; 1 usage; 2 it cannot be read or written; 3 the node is running; 4 it "
     "needs "
     "a newer\n"
@@ -609,10 +611,13 @@ print_pieces(struct kv_rdb_export *rdb, struct kv_machine *machine, struct kv_er
 static int export_rdb(struct kv_machine *machine,
                       const char *prefix,
                       enum kv_rdb_target target,
+                      bool has_json,
                       struct kv_error *ret_error)
 {
-    const struct kv_rdb_export_options options = {
-        .target = target, .prefix = kv_slice_str(prefix), .unix_ms = (uint64_t)time(NULL) * 1000};
+    const struct kv_rdb_export_options options = {.target = target,
+                                                  .has_json = has_json,
+                                                  .prefix = kv_slice_str(prefix),
+                                                  .unix_ms = (uint64_t)time(NULL) * 1000};
     const struct kv_rdb_export_report *report;
     struct kv_rdb_export *rdb;
     int status = kv_rdb_export_open(&options, &rdb);
@@ -685,6 +690,7 @@ int kv_export_main(int argc, char *const *argv)
 {
     const char *path = NULL, *prefix = "", *target_name = NULL;
     enum kv_rdb_target target = KV_RDB_FOR_ANY;
+    bool has_json = false;
     struct kv_machine *machine = NULL;
     struct kv_error error = {0};
     int status;
@@ -709,14 +715,14 @@ int kv_export_main(int argc, char *const *argv)
         }
     }
     if (!path || strlen(prefix) > KV_LONG_KEY_BYTES_MAX ||
-        (target_name && !kv_rdb_parse_target(kv_slice_str(target_name), &target))) {
+        (target_name && !kv_rdb_parse_target(kv_slice_str(target_name), &target, &has_json))) {
         fputs(usage, stderr);
         return kv_offline_exit_code(KV_INVALID);
     }
     status = load(path, &machine, &error);
     status = status ? status : check_shard(machine, &error);
     if (status == 0) {
-        status = target_name ? export_rdb(machine, prefix, target, &error)
+        status = target_name ? export_rdb(machine, prefix, target, has_json, &error)
                              : export_all(machine, prefix, &error);
     }
     kv_machine_close(machine);

@@ -27,7 +27,8 @@ static void rdb_check_payload(struct kv_slice payload)
 {
     struct kv_arena arena;
     struct kv_buf again;
-    const struct kv_rdb_sink sink = {&arena, SIZE_MAX, SIZE_MAX, rdb_write_piece, &again, false};
+    const struct kv_rdb_sink sink = {
+        &arena, SIZE_MAX, SIZE_MAX, rdb_write_piece, &again, false, true};
     struct kv_error error;
     struct kv_slice body;
     unsigned version;
@@ -101,7 +102,7 @@ static int rdb_run_file(struct rdb_run *run, struct kv_slice in, size_t block_by
     struct kv_error error;
 
     *run = (struct rdb_run){.rest = in, .block_bytes = block_bytes};
-    run->sink = (struct kv_rdb_sink){&run->arena, 3, 1000, rdb_take, run, false};
+    run->sink = (struct kv_rdb_sink){&run->arena, 3, 1000, rdb_take, run, false, true};
     kv_arena_init(&run->arena, 16 * KV_MIB);
     kv_buf_init(&run->written, 16 * KV_MIB);
     return kv_rdb_read_file(&visitor, &error);

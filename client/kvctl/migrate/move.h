@@ -107,7 +107,7 @@ int kvctl_move_ask(struct kvctl_move *move,
                    Kv__Reply **ret_reply,
                    struct kv_error *ret_error) KV_MUST_CHECK;
 /* Begins a key of the source; `digest` stands for its value and expiry. False: the cluster has it
- * already, or cannot hold its name. True: move->sink or kvctl_move_put() is to get the value. */
+ * already, or cannot hold its name. True: move->sink or a function below is to get the value. */
 bool kvctl_move_begin_key(struct kvctl_move *move,
                           struct kv_slice key,
                           uint64_t digest,
@@ -115,6 +115,8 @@ bool kvctl_move_begin_key(struct kvctl_move *move,
 /* Writes a string, which may belong to a lease. If the lease has expired, another pass is needed.
  */
 void kvctl_move_put(struct kvctl_move *move, struct kv_slice value, int64_t lease_id);
+/* Writes a JSON document, or refuses the key. */
+void kvctl_move_put_document(struct kvctl_move *move, struct kv_slice text);
 /* Names and counts the key that was begun, and deletes what the import has written of it. */
 void kvctl_move_refuse_key(struct kvctl_move *move, const char *why);
 /* Names and counts something else. */

@@ -136,7 +136,7 @@ static void add_select(struct redis *redis, int64_t database)
     redis->selected = database;
 }
 
-static void ask_for_page(struct redis *redis)
+static void ask_for_page(struct redis *redis, const char *command)
 {
     for (size_t at = 0; at < redis->page.size && kvctl_move_goes_on(redis->move);) {
         const struct kv_rdb_key key = key_of_page(redis, &at);
@@ -148,7 +148,7 @@ static void ask_for_page(struct redis *redis)
         if (!redis->has_expiretime) {
             kvctl_resp_add(&redis->keys, "TIME", NULL);
         }
-        kvctl_resp_add(&redis->keys, "DUMP", &key.name);
+        kvctl_resp_add(&redis->keys, command, &key.name);
     }
 }
 
@@ -179,18 +179,24 @@ static bool read_expiry(struct redis *redis, struct kv_rdb_key *key)
     return number >= -1;
 }
 
+static bool begin_key(struct redis *redis, const struct kv_rdb_key *key, struct kv_slice value)
+{
+    /* A sum of TIME and PTTL varies a little. */
+    const uint64_t seed = (uint64_t)key->until_ms / (redis->has_expiretime ? 1 : 1000);
+
+    return kvctl_move_begin_redis_key(
+        redis->move, key, XXH3_64bits_withSeed(value.data, value.size, seed));
+}
+
 static void copy_key(struct redis *redis, const struct kv_rdb_key *key, struct kv_slice payload)
 {
     struct kvctl_move *move = redis->move;
-    /* A sum of TIME and PTTL varies a little. */
-    const uint64_t seed = (uint64_t)key->until_ms / (redis->has_expiretime ? 1 : 1000);
     struct kv_error error;
     struct kv_slice body;
     unsigned version;
     int status;
 
-    if (!kvctl_move_begin_redis_key(
-            move, key, XXH3_64bits_withSeed(payload.data, payload.size, seed))) {
+    if (!begin_key(redis, key, payload)) {
         return;
     }
     status = kv_rdb_split_payload(payload, &body, &version, &error);
@@ -203,16 +209,35 @@ static void copy_key(struct redis *redis, const struct kv_rdb_key *key, struct k
     }
 }
 
-static void copy_page(struct redis *redis)
+/* Takes the answer of JSON.GET. */
+static void
+copy_document(struct redis *redis, const struct kv_rdb_key *key, struct kvctl_resp_item item)
+{
+    if (item.kind == KVCTL_RESP_ERROR &&
+        (take_word(&item.text, "WRONGTYPE") || take_word(&item.text, "Existing key has wrong"))) {
+        if (begin_key(redis, key, item.text)) {
+            kvctl_move_refuse_key(redis->move, "its type changed while it was read: import again");
+        }
+    } else if (kvctl_resp_check(&redis->keys, item, KVCTL_RESP_STRING, "JSON.GET") &&
+               begin_key(redis, key, item.text)) {
+        kvctl_move_put_document(redis->move, item.text);
+    }
+}
+
+/* Copies the keys of the page by DUMP or JSON.GET, and returns the bytes of their values. Documents
+ * whose DUMP is binary stay in the page. */
+static uint64_t copy_values(struct redis *redis, bool as_json)
 {
     struct kvctl_move *move = redis->move;
     uint64_t database = (uint64_t)redis->selected;
     uint64_t size_bytes = 0;
+    size_t kept_bytes = 0;
 
-    ask_for_page(redis);
+    ask_for_page(redis, as_json ? "JSON.GET" : "DUMP");
     for (size_t at = 0; at < redis->page.size && kvctl_move_goes_on(move);) {
+        const size_t start = at;
         struct kv_rdb_key key = key_of_page(redis, &at);
-        struct kvctl_resp_item dump;
+        struct kvctl_resp_item value;
         bool is_present;
 
         if (key.database != database) {
@@ -220,16 +245,29 @@ static void copy_page(struct redis *redis)
             database = key.database;
         }
         is_present = read_expiry(redis, &key);
-        dump = kvctl_resp_next(&redis->keys);
-        if (dump.kind == KVCTL_RESP_NIL || (dump.kind == KVCTL_RESP_STRING && !is_present)) {
+        value = kvctl_resp_next(&redis->keys);
+        size_bytes += value.text.size;
+        if (value.kind == KVCTL_RESP_NIL || (value.kind == KVCTL_RESP_STRING && !is_present)) {
             kvctl_move_delete_redis_key(move, &key);
-        } else if (kvctl_resp_check(&redis->keys, dump, KVCTL_RESP_STRING, "DUMP")) {
-            size_bytes += dump.text.size;
-            copy_key(redis, &key, dump.text);
+        } else if (as_json) {
+            copy_document(redis, &key, value);
+        } else if (value.kind == KVCTL_RESP_STRING && kv_rdb_is_binary_document(value.text)) {
+            memmove(redis->page.data + kept_bytes, redis->page.data + start, at - start);
+            kept_bytes += at - start;
+        } else if (kvctl_resp_check(&redis->keys, value, KVCTL_RESP_STRING, "DUMP")) {
+            copy_key(redis, &key, value.text);
         }
     }
-    kvctl_move_adapt_page(move, redis->n_page, size_bytes);
-    kv_buf_clear(&redis->page);
+    redis->page.size = kept_bytes;
+    return size_bytes;
+}
+
+static void copy_page(struct redis *redis)
+{
+    uint64_t size_bytes = copy_values(redis, false);
+
+    size_bytes += copy_values(redis, true);
+    kvctl_move_adapt_page(redis->move, redis->n_page, size_bytes);
     redis->n_page = 0;
 }
 

@@ -4,6 +4,7 @@
 #include "client/kvctl/migrate/move.h"
 #include "client/kvctl/shell/batch.h"
 #include "proto/bytes.h"
+#include "proto/keyspace.h"
 #include "proto/pack.h"
 
 #include <inttypes.h>
@@ -496,7 +497,9 @@ static int take_piece(void *arg, Kv__Content *piece, bool is_last, struct kv_err
 {
     struct kvctl_move *move = arg;
 
-    if (piece->value.len > KV_VALUE_BYTES_MAX) {
+    if (piece->is_json && move->machine_version < KV_JSON_VERSION) {
+        kvctl_move_refuse_key(move, KV_RDB_DOCUMENT_TOO_EARLY);
+    } else if (piece->value.len > KV_VALUE_BYTES_MAX) {
         add_long_string(move, kv_slice_of_proto(piece->value));
     } else if (!move->key.is_refused) {
         add_piece(move, piece, is_last);
@@ -507,6 +510,22 @@ static int take_piece(void *arg, Kv__Content *piece, bool is_last, struct kv_err
         kvctl_move_flush(move);
     }
     return kvctl_move_goes_on(move) ? 0 : kv_error_set(ret_error, KV_CLOSED, "stopped");
+}
+
+void kvctl_move_put_document(struct kvctl_move *move, struct kv_slice text)
+{
+    Kv__Content *content = allocate(move, sizeof *content);
+    struct kv_error stopped;
+
+    if (!kv_rdb_is_document(text)) {
+        kvctl_move_refuse_key(move, KV_RDB_NO_DOCUMENT);
+    } else if (content) {
+        kv__content__init(content);
+        content->type = KV__TYPE__TYPE_STRING;
+        content->value = kv_proto_of_slice(keep(move, text));
+        content->is_json = true;
+        (void)take_piece(move, content, true, &stopped);
+    }
 }
 
 void kvctl_move_refuse_key(struct kvctl_move *move, const char *why)
@@ -688,7 +707,7 @@ void kvctl_move_open_target(struct kvctl_move *move)
 
     kv_arena_init(&move->arena, KV_MOVE_ROUND_BYTES_MAX);
     move->sink = (struct kv_rdb_sink){
-        &move->arena, KV_MOVE_PIECE_ELEMENTS, KV_MOVE_PIECE_BYTES, take_piece, move, true};
+        &move->arena, KV_MOVE_PIECE_ELEMENTS, KV_MOVE_PIECE_BYTES, take_piece, move, true, true};
     move->batch = kvctl_batch_open(move->kvctl);
     if (!move->batch) {
         kv_error_set(&move->error, KV_NO_MEMORY, "out of memory");

@@ -430,12 +430,14 @@ static const char *find_fault(const struct kv_redis_call *call, uint32_t word, s
 {
     const struct kv_slice value = call->words[word + 1];
     enum kv_rdb_target target;
+    bool has_json;
     uint64_t bytes;
 
     switch (settings[row].kind) {
     case RDB_TARGET:
-        return kv_rdb_parse_target(value, &target) ? NULL
-                                                   : "argument must be any, older, redis or valkey";
+        return kv_rdb_parse_target(value, &target, &has_json)
+                   ? NULL
+                   : "argument must be any, older, redis or valkey, alone or with +json";
     case TRUTH:
         return kv_redis_is(call, word + 1, "yes") || kv_redis_is(call, word + 1, "no")
                    ? NULL
@@ -548,14 +550,15 @@ static void remember(struct kv_redis_host *host, size_t row, struct kv_slice val
     }
 }
 
-enum kv_rdb_target kv_redis_rdb_target(struct kv_redis_host *host)
+enum kv_rdb_target kv_redis_rdb_target(struct kv_redis_host *host, bool *ret_has_json)
 {
     enum kv_rdb_target target = KV_RDB_FOR_ANY;
 
+    *ret_has_json = false;
     host->lock(host->arg);
     for (size_t row = 0; row < SETTINGS; row++) {
         if (settings[row].kind == RDB_TARGET && host->settings[row]) {
-            (void)!kv_rdb_parse_target(kv_slice_str(host->settings[row]), &target);
+            (void)!kv_rdb_parse_target(kv_slice_str(host->settings[row]), &target, ret_has_json);
         }
     }
     host->unlock(host->arg);

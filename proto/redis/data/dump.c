@@ -21,6 +21,7 @@ void kv_redis_render_dump(const struct kv_redis_call *call,
 
     kv_buf_init(&payload, 2 * KV_WHOLE_BYTES_MAX);
     status = kv_rdb_write_value(reply->dump, &payload);
+    out->steps += reply->dump->is_json ? reply->dump->value.len * KV_RDB_DOCUMENT_BYTE_STEPS : 0;
     if (status == KV_NO_MEMORY && call->host->is_of_machine) {
         kv_out_of_memory("a call of a script");
     }
@@ -146,8 +147,13 @@ static Kv__Content *read_payload(struct kv_redis_call *call, struct kv_error *re
     const size_t n_bytes = fitting(call->out, KV_REQUEST_BYTES_MAX, 3);
     struct whole whole = {.arena = call->arena};
     /* Scripts keep the limit of their releases, and with it their steps and memory. */
-    const struct kv_rdb_sink sink = {
-        call->arena, n_elements, n_bytes, take_whole, &whole, !call->host->is_of_machine};
+    const struct kv_rdb_sink sink = {call->arena,
+                                     n_elements,
+                                     n_bytes,
+                                     take_whole,
+                                     &whole,
+                                     !call->host->is_of_machine,
+                                     !kv_redis_is_before(call, KV_JSON_VERSION)};
     struct kv_error why;
     struct kv_slice body;
     unsigned version;
@@ -175,6 +181,8 @@ static Kv__Content *read_payload(struct kv_redis_call *call, struct kv_error *re
         kv_error_set(ret_error, status, "Bad data format");
     } else if (status != 0) {
         kv_error_set(ret_error, status, "the value cannot be restored: %s", why.message);
+    } else if (whole.content->is_json && call->client->lacks_json) {
+        status = kv_error_set(ret_error, KV_UNSUPPORTED, KV_RDB_DOCUMENT_TOO_EARLY);
     }
     return status == 0 ? whole.content : NULL;
 }

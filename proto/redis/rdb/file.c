@@ -202,8 +202,9 @@ static void get_module_data(struct kv_rdb_reader *reader)
 {
     char name[KV_RDB_MODULE_NAME_BYTES];
 
-    kv_rdb_skip_module(reader, name);
-    if (kv_rdb_is_ok(reader)) {
+    /* The first item is the server's. The search module of Redis Stack adds counts of 0 to each
+     * file. */
+    if (kv_rdb_skip_module(reader, kv_rdb_get_length(reader), name) > 1 && kv_rdb_is_ok(reader)) {
         reader->error.status = reader->file->module(reader->file->arg, name, &reader->error);
     }
 }

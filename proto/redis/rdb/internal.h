@@ -54,6 +54,25 @@ enum kv_rdb_opcode {
     KV_RDB_END = 255,
 };
 
+/* Precedes each item of a module's data. */
+enum kv_rdb_tag {
+    KV_RDB_TAG_END,
+    KV_RDB_TAG_SIGNED,
+    KV_RDB_TAG_UNSIGNED,
+    KV_RDB_TAG_FLOAT,
+    KV_RDB_TAG_DOUBLE,
+    KV_RDB_TAG_STRING,
+};
+
+/* The id of a module's type has nine letters of six bits, and then the number of its encoding. */
+enum { KV_RDB_ENCODINGS = 1024 };
+#define KV_RDB_JSON_TEXT_ID UINT64_C(0x45e25238df912c03) /* ReJSON-RL, encoding 3 */
+
+static inline bool kv_rdb_is_json_id(uint64_t id)
+{
+    return id / KV_RDB_ENCODINGS == KV_RDB_JSON_TEXT_ID / KV_RDB_ENCODINGS;
+}
+
 enum {
     KV_RDB_FOOTER_BYTES = 10, /* of a payload: version and checksum */
     KV_RDB_ID_BYTES = 16,     /* of a stream's entry: two numbers, big endian */
@@ -110,8 +129,11 @@ void kv_rdb_skip_lengths(struct kv_rdb_reader *reader, int n);
  * refused, and the result is empty. */
 struct kv_slice kv_rdb_get_string(struct kv_rdb_reader *reader, uint64_t size_max);
 void kv_rdb_skip_string(struct kv_rdb_reader *reader);
-/* Skips the data of a module, and gives the name of its type. */
-void kv_rdb_skip_module(struct kv_rdb_reader *reader, char ret_name[KV_RDB_MODULE_NAME_BYTES]);
+/* Skips the data after a module's id, and gives the name of its type. Returns the number of its
+ * items, without integers that are 0. */
+int64_t kv_rdb_skip_module(struct kv_rdb_reader *reader,
+                           uint64_t id,
+                           char ret_name[KV_RDB_MODULE_NAME_BYTES]);
 /* Reads the first byte of a value or record, after any metadata that modules keep with a key. */
 unsigned kv_rdb_get_type(struct kv_rdb_reader *reader);
 /* Reads a number of 1 to 8 bytes with a sign, little endian. */

@@ -6,7 +6,7 @@
  *
  * Errors of reading, with the offset in the message:
  *   KV_CORRUPT      the input is truncated or malformed, or its checksum is wrong
- *   KV_UNSUPPORTED  a version or type that is unknown, an array, or the type of a module
+ *   KV_UNSUPPORTED  a version or type that is unknown, an array, or a module's type but JSON text
  *   KV_TOO_LARGE    a string that no key can hold
  *   KV_NO_MEMORY */
 #ifndef KV_PROTO_RDB_RDB_H
@@ -42,6 +42,9 @@ struct kv_rdb_sink {
     /* A string above KV_VALUE_BYTES_MAX is accepted. It is one piece, which borrows its bytes for
      * the call of `take`. */
     bool takes_long_strings;
+    /* A JSON document is a string with `is_json`. Else it is refused, as other modules' types are.
+     */
+    bool takes_documents;
 };
 
 /* Checks the checksum of a payload, and returns its version and what is before it. KV_CORRUPT. */
@@ -64,8 +67,20 @@ int kv_rdb_read_value(struct kv_slice body,
                       uint64_t *ret_steps,
                       struct kv_error *ret_error) KV_MUST_CHECK;
 /* Appends the payload of a whole value. KV_TOO_LARGE (the maximum of `out`), KV_NO_MEMORY;
- * KV_UNSUPPORTED: redis has no such type. */
+ * KV_UNSUPPORTED: redis has no such type. A string with `is_json` that is no document stays a
+ * string. */
 int kv_rdb_write_value(const Kv__Content *content, struct kv_buf *out) KV_MUST_CHECK;
+
+/* --- JSON documents: the module type ReJSON-RL --- */
+
+#define KV_RDB_NO_DOCUMENT "it is not valid JSON of at most 128 levels and 8 MiB"
+#define KV_RDB_DOCUMENT_TOO_EARLY "a JSON document needs machine version 12: upgrade all nodes"
+enum { KV_RDB_DOCUMENT_BYTE_STEPS = 4 }; /* of kv_rdb_is_document() */
+
+/* Tells whether kvd, Redis and Valkey accept the text as a document. Allocates nothing. */
+bool kv_rdb_is_document(struct kv_slice text);
+/* Tells whether a payload has a document in another encoding than text, as Redis 8.8 writes it. */
+bool kv_rdb_is_binary_document(struct kv_slice payload);
 
 /* --- libraries of functions: the payload of FUNCTION DUMP --- */
 
@@ -102,7 +117,7 @@ struct kv_rdb_visitor {
     /* The sink gets no last piece, because no key can hold the value. The reading continues. */
     int (*refused)(void *arg, const char *why, struct kv_error *ret_error);
     int (*library)(void *arg, struct kv_slice code, struct kv_error *ret_error);
-    /* A module has stored data beside the keys, which is left out. */
+    /* A module has stored more than zeros beside the keys, which is left out. */
     int (*module)(void *arg, const char *name, struct kv_error *ret_error);
     void *arg;
 };

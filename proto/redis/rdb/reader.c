@@ -313,40 +313,42 @@ void kv_rdb_skip_string(struct kv_rdb_reader *reader)
 
 /* ---------------------------------------------------------------- modules */
 
-/* Skips tagged numbers and strings up to their end. False: a tag is unknown. */
-static bool skip_tagged(struct kv_rdb_reader *reader)
+/* Skips tagged items up to their end, and counts all but integers that are 0. -1: an unknown tag.
+ */
+static int64_t skip_tagged(struct kv_rdb_reader *reader)
 {
-    enum tag { END, SIGNED, UNSIGNED, FLOAT, DOUBLE, STRING };
-    uint64_t tag;
+    int64_t n = 0;
 
-    while ((tag = kv_rdb_get_length(reader)) != END) {
-        if (tag == SIGNED || tag == UNSIGNED) {
-            (void)kv_rdb_get_length(reader);
-        } else if (tag == FLOAT || tag == DOUBLE) {
-            kv_rdb_get_bytes(reader, NULL, tag == FLOAT ? 4 : 8);
-        } else if (tag == STRING) {
+    for (uint64_t tag; (tag = kv_rdb_get_length(reader)) != KV_RDB_TAG_END; n++) {
+        if (tag == KV_RDB_TAG_SIGNED || tag == KV_RDB_TAG_UNSIGNED) {
+            n -= kv_rdb_get_length(reader) == 0;
+        } else if (tag == KV_RDB_TAG_FLOAT || tag == KV_RDB_TAG_DOUBLE) {
+            kv_rdb_get_bytes(reader, NULL, tag == KV_RDB_TAG_FLOAT ? 4 : 8);
+        } else if (tag == KV_RDB_TAG_STRING) {
             kv_rdb_skip_string(reader);
         } else {
-            return false;
+            return -1;
         }
     }
-    return true;
+    return n;
 }
 
-void kv_rdb_skip_module(struct kv_rdb_reader *reader, char ret_name[KV_RDB_MODULE_NAME_BYTES])
+int64_t kv_rdb_skip_module(struct kv_rdb_reader *reader,
+                           uint64_t id,
+                           char ret_name[KV_RDB_MODULE_NAME_BYTES])
 {
     static const char letters[] =
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    /* Nine letters of six bits, then ten bits of version. */
-    const uint64_t id = kv_rdb_get_length(reader);
+    const int64_t n = skip_tagged(reader);
 
     for (int i = 0; i < KV_RDB_MODULE_NAME_BYTES - 1; i++) {
         ret_name[i] = letters[id >> (58 - 6 * i) & 0x3f];
     }
     ret_name[KV_RDB_MODULE_NAME_BYTES - 1] = '\0';
-    if (!skip_tagged(reader)) {
+    if (n < 0) {
         kv_rdb_fail(reader, KV_CORRUPT, "the data of the module type %s is malformed", ret_name);
     }
+    return n;
 }
 
 unsigned kv_rdb_get_type(struct kv_rdb_reader *reader)
@@ -360,7 +362,7 @@ unsigned kv_rdb_get_type(struct kv_rdb_reader *reader)
     }
     for (uint64_t n = kv_rdb_get_length(reader); n > 0 && kv_rdb_is_ok(reader); n--) {
         kv_rdb_get_bytes(reader, NULL, CLASS_BYTES);
-        if (!skip_tagged(reader)) {
+        if (skip_tagged(reader) < 0) {
             kv_rdb_fail(reader, KV_CORRUPT, "the metadata of a key is malformed");
         }
     }

@@ -410,15 +410,64 @@ static void skip_array(struct kv_rdb_reader *reader)
     }
 }
 
+static void expect_tag(struct kv_rdb_reader *reader, enum kv_rdb_tag tag)
+{
+    if (kv_rdb_get_length(reader) != tag) {
+        kv_rdb_fail(reader, KV_CORRUPT, "a JSON document is not one string");
+    }
+}
+
+static void get_document(struct kv_rdb_builder *builder)
+{
+    struct kv_rdb_reader *reader = builder->reader;
+    struct kv_slice text;
+    Kv__Content *piece;
+
+    builder->type = KV__TYPE__TYPE_STRING;
+    expect_tag(reader, KV_RDB_TAG_STRING);
+    text = kv_rdb_get_string(reader, KV_VALUE_BYTES_MAX);
+    piece = kv_rdb_add_element(builder);
+    reader->steps += text.size * KV_RDB_DOCUMENT_BYTE_STEPS;
+    if (piece && kv_rdb_is_document(text)) {
+        piece->value = kv_rdb_keep(builder, text);
+        piece->is_json = true;
+    } else if (piece) {
+        kv_rdb_refuse(reader, KV_CORRUPT, KV_RDB_NO_DOCUMENT);
+    }
+    expect_tag(reader, KV_RDB_TAG_END);
+}
+
+static void get_module(struct kv_rdb_builder *builder)
+{
+    struct kv_rdb_reader *reader = builder->reader;
+    const uint64_t id = kv_rdb_get_length(reader);
+    const bool is_json =
+        kv_rdb_is_json_id(id) && (!builder->sink || builder->sink->takes_documents);
+    char name[KV_RDB_MODULE_NAME_BYTES];
+
+    if (is_json && id == KV_RDB_JSON_TEXT_ID) {
+        get_document(builder);
+        return;
+    }
+    (void)kv_rdb_skip_module(reader, id, name);
+    if (is_json) {
+        kv_rdb_refuse(reader,
+                      KV_UNSUPPORTED,
+                      "it is a JSON document in encoding %u, and kvd reads only 3: copy it from a "
+                      "running server with kvctl import --from-redis",
+                      (unsigned)(id % KV_RDB_ENCODINGS));
+    } else {
+        kv_rdb_refuse(
+            reader, KV_UNSUPPORTED, "it has the type %s of a module; kvd has no modules", name);
+    }
+}
+
 void kv_rdb_get_value(struct kv_rdb_reader *reader, unsigned type, const struct kv_rdb_sink *sink)
 {
     struct kv_rdb_builder builder = {.reader = reader, .sink = sink};
-    char module[KV_RDB_MODULE_NAME_BYTES];
 
     if (type == KV_RDB_MODULE) {
-        kv_rdb_skip_module(reader, module);
-        kv_rdb_refuse(
-            reader, KV_UNSUPPORTED, "it has the type %s of a module; kvd has no modules", module);
+        get_module(&builder);
     } else if (!kv_rdb_is_known_type(reader->version, type)) {
         kv_rdb_fail(reader, KV_UNSUPPORTED, "the type %u of a value is unknown", type);
     } else if (type == KV_RDB_ARRAY) {

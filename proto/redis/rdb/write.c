@@ -19,11 +19,17 @@ static const struct {
     [KV_RDB_FOR_VALKEY] = {"valkey", "VALKEY080", KV_RDB_HASH_EXPIRING_EARLY, KV_RDB_STREAM_3},
 };
 
-bool kv_rdb_parse_target(struct kv_slice word, enum kv_rdb_target *ret_target)
+bool kv_rdb_parse_target(struct kv_slice word, enum kv_rdb_target *ret_target, bool *ret_has_json)
 {
+    const struct kv_slice suffix = kv_slice_str("+json");
+    const bool has_json = word.size > suffix.size &&
+                          kv_slice_equal(kv_slice_after(word, word.size - suffix.size), suffix);
+
+    word.size -= has_json ? suffix.size : 0;
     for (size_t i = 0; i < sizeof targets / sizeof targets[0]; i++) {
         if (kv_slice_equal(word, kv_slice_str(targets[i].name))) {
             *ret_target = (enum kv_rdb_target)i;
+            *ret_has_json = has_json;
             return true;
         }
     }
@@ -281,7 +287,7 @@ static enum kv_rdb_type type_of(const struct kv_rdb_writer *writer, const struct
     case KV__TYPE__TYPE_STREAM:
         return targets[writer->target].stream;
     default:
-        return KV_RDB_STRING;
+        return head->is_document ? KV_RDB_MODULE : KV_RDB_STRING;
     }
 }
 
@@ -298,8 +304,16 @@ put_head(struct kv_rdb_writer *writer, const struct kv_rdb_head *head, const str
     writer->earliest_ms = head->earliest_ms;
     if (type == KV_RDB_HASH_EXPIRING) {
         put_fixed(writer, head->earliest_ms, 8);
+    } else if (type == KV_RDB_MODULE) {
+        kv_rdb_put_length(writer, KV_RDB_JSON_TEXT_ID);
+        kv_rdb_put_length(writer, KV_RDB_TAG_STRING);
     }
     kv_rdb_put_length(writer, head->count);
+}
+
+void kv_rdb_end_document(struct kv_rdb_writer *writer)
+{
+    kv_rdb_put_length(writer, KV_RDB_TAG_END);
 }
 
 void kv_rdb_put_field(struct kv_rdb_writer *writer,
@@ -523,8 +537,13 @@ int kv_rdb_write_value(const Kv__Content *content, struct kv_buf *out)
     switch (content->type) {
     case KV__TYPE__TYPE_STRING:
         head.count = content->value.len;
+        head.is_document =
+            content->is_json && kv_rdb_is_document(kv_slice_of_proto(content->value));
         put_head(&writer, &head, NULL);
         put_bytes(&writer, content->value.data, content->value.len);
+        if (head.is_document) {
+            kv_rdb_end_document(&writer);
+        }
         return end_payload(&writer, KV_RDB_REDIS_5);
     case KV__TYPE__TYPE_LIST:
     case KV__TYPE__TYPE_SET:

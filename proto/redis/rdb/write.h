@@ -4,6 +4,7 @@
  *   file     magic; libraries, keys and notes; end
  *   key      its head, and as many of these as the head counts:
  *              string      bytes
+ *              document    bytes; then its end
  *              list, set   strings
  *              hash        fields
  *              sorted set  members
@@ -32,8 +33,11 @@ static inline bool kv_rdb_target_has_times(enum kv_rdb_target target)
     return target == KV_RDB_FOR_REDIS || target == KV_RDB_FOR_VALKEY;
 }
 
-/* Reads "any", "older", "redis" or "valkey". False: it is another word. */
-bool kv_rdb_parse_target(struct kv_slice word, enum kv_rdb_target *ret_target) KV_MUST_CHECK;
+/* Reads "any", "older", "redis" or "valkey", with "+json" if the servers have that module. False:
+ * it is another word. */
+bool kv_rdb_parse_target(struct kv_slice word,
+                         enum kv_rdb_target *ret_target,
+                         bool *ret_has_json) KV_MUST_CHECK;
 
 /* A node of a stream ends with the entry that reaches one of these. They are Redis's defaults. */
 enum { KV_RDB_NODE_ENTRIES = 100, KV_RDB_NODE_BYTES = 4096 };
@@ -60,6 +64,7 @@ struct kv_rdb_head {
     Kv__Type type;        /* string, list, set, hash, sorted set or stream */
     uint64_t count;       /* of bytes, elements or nodes */
     uint64_t earliest_ms; /* Unix time before which no field expires; 0: none expires */
+    bool is_document;     /* of a string for which kv_rdb_is_document() holds */
 };
 
 /* What follows the nodes of a stream. A NULL id is 0-0. */
@@ -85,6 +90,7 @@ void kv_rdb_put_end(struct kv_rdb_writer *writer);
 
 /* Returns the place for the next bytes of a string, which the caller fills. NULL: an error. */
 uint8_t *kv_rdb_put_room(struct kv_rdb_writer *writer, size_t size);
+void kv_rdb_end_document(struct kv_rdb_writer *writer);
 void kv_rdb_put_length(struct kv_rdb_writer *writer, uint64_t length);
 void kv_rdb_put_string(struct kv_rdb_writer *writer, struct kv_slice string);
 /* until_ms: Unix time; 0: the field does not expire. */

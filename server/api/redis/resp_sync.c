@@ -198,8 +198,11 @@ int kv_resp_sync_begin(struct resp_conn *resp,
                        struct kv_redis_call *call,
                        struct kv_slice *rest)
 {
+    bool has_json;
+    const enum kv_rdb_target target = kv_redis_rdb_target(call->host, &has_json);
     const struct kv_rdb_export_options options = {
-        .target = kv_redis_rdb_target(call->host),
+        .target = target,
+        .has_json = has_json,
         .skips_keys = resp->client.replconf.only_functions,
         .unix_ms = call->host->unix_us() / 1000,
     };

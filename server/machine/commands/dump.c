@@ -1,4 +1,5 @@
 /* What a key holds, of any type, as one message: dump and restore. */
+#include "proto/keyspace.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/types/list.h"
 #include "server/machine/types/map.h"
@@ -177,6 +178,9 @@ int kv_run_dump(struct kv_machine *machine, const Kv__Request *request, struct k
         status = kv_string_text(machine, &string, answer, &text);
         dump.content->type = KV__TYPE__TYPE_STRING;
         dump.content->value = kv_proto_of_slice(text);
+        dump.content->is_json = record->type == KV_MACHINE_TYPE_STRING &&
+                                kv_record_life(record).flags == KV_JSON_MARK &&
+                                kv_machine_version(machine) >= KV_JSON_VERSION;
         dump.bytes = text.size;
     } else if (dump.content->type == KV__TYPE__TYPE_LIMITER) {
         status = kv_error_set(
@@ -204,7 +208,7 @@ static bool is_of_its_type(const Kv__Content *content)
     const Kv__Type type = content->type;
     const bool has_elements = type == KV__TYPE__TYPE_LIST || type == KV__TYPE__TYPE_SET;
 
-    return (type == KV__TYPE__TYPE_STRING || content->value.len == 0) &&
+    return (type == KV__TYPE__TYPE_STRING || (content->value.len == 0 && !content->is_json)) &&
            (type == KV__TYPE__TYPE_HASH) == (content->n_fields > 0) &&
            has_elements == (content->n_elements > 0) &&
            (type == KV__TYPE__TYPE_ZSET) == (content->n_members > 0) &&
@@ -380,7 +384,8 @@ static int restore_string(struct kv_machine *machine,
     kv_put_string(machine,
                   kv_slice_of_proto(command->key),
                   value,
-                  &(struct kv_life){.expires_at_ms = end_ms});
+                  &(struct kv_life){.expires_at_ms = end_ms,
+                                    .flags = command->content->is_json ? KV_JSON_MARK : 0});
     tail.key = command->key;
     tail.offset = value.size;
     tail.value = command->tail;
