@@ -7,6 +7,7 @@
 #include "common/inline.h"
 #include "proto/commands.h"
 #include "proto/keyspace.h"
+#include "proto/redis/admin/modules.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -237,9 +238,21 @@ void kv_redis_expire_error(struct kv_redis_call *call)
 /* Names what came, as far as it is short. */
 static KV_APART void answer_unknown(struct kv_redis_call *call)
 {
+    const char *feature =
+        call->host->is_of_machine ? NULL : kv_redis_lacking_feature(call->words[0]);
+    const int name_size = (int)(call->words[0].size < 128 ? call->words[0].size : 128);
     char arguments[160];
     size_t size = 0;
 
+    if (feature) {
+        kv_redis_write_error(
+            call->out,
+            "ERR unknown command '%.*s', kvd has no %s: of the modules of Redis, it has only JSON",
+            name_size,
+            (const char *)call->words[0].data,
+            feature);
+        return;
+    }
     arguments[0] = '\0';
     for (uint32_t i = 1; i < call->n_words && size < 128; i++) {
         size += (size_t)snprintf(
@@ -251,7 +264,7 @@ static KV_APART void answer_unknown(struct kv_redis_call *call)
     }
     kv_redis_write_error(call->out,
                          "ERR unknown command '%.*s', with args beginning with: %s",
-                         (int)(call->words[0].size < 128 ? call->words[0].size : 128),
+                         name_size,
                          (const char *)call->words[0].data,
                          arguments);
 }

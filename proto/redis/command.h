@@ -226,6 +226,6 @@ void kv_redis_write_failure(const struct kv_redis_call *call,
                             const Kv__Reply *reply,
                             struct kv_redis_out *out);
 /* As TYPE says it. */
-const char *kv_redis_type_name(Kv__Type type);
+const char *kv_redis_type_name(Kv__Type type, bool is_json);
 
 #endif

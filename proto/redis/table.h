@@ -366,7 +366,7 @@
     X("migrate", -6, "generic", WRITE | MOVABLEKEYS, LOGIN, NONE, missing, none, ERROR,            \
       .also_in = AT_DANGEROUS)                                                                     \
     X("module", -2, "server", 0, LOGIN, NONE, container, none, ERROR)                              \
-    X("module|list", 2, "server", ADMIN | NOSCRIPT, LOGIN, NONE, empty, none, ERROR)               \
+    X("module|list", 2, "server", ADMIN | NOSCRIPT, LOGIN, NONE, modules, none, ERROR)             \
     X("monitor", 1, "server", OPERATOR, ROOT, NONE, monitor, none, ERROR)                          \
     X("move", 3, "generic", WRITE | FAST, GRANTS, ONE, move, renamenx, ZERO,                       \
       .traits = LEAVES_DATABASE)                                                                   \

@@ -4,6 +4,7 @@
 
 #include "common/format.h"
 #include "common/math/min_max.h"
+#include "proto/redis/admin/modules.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -368,6 +369,18 @@ add_errors(struct kv_redis_call *call, const struct kv_redis_facts *facts, struc
     call->host->unlock(call->host->arg);
 }
 
+static void
+add_modules(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
+{
+    (void)facts;
+    if (!call->client->lacks_json) {
+        add(text,
+            "module:name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]\r\n",
+            KV_REDIS_JSON_MODULE,
+            KV_REDIS_JSON_MODULE_VERSION);
+    }
+}
+
 static const struct section {
     const char *name;
     const char *title;
@@ -380,6 +393,7 @@ static const struct section {
     {"stats", "Stats", add_stats},
     {"replication", "Replication", add_replication},
     {"cpu", "CPU", add_cpu},
+    {"modules", "Modules", add_modules},
     {"commandstats", "Commandstats", add_commands},
     {"errorstats", "Errorstats", add_errors},
     {"latencystats", "Latencystats", add_latencies},
@@ -568,7 +582,7 @@ void kv_redis_translate_shutdown(struct kv_redis_call *call)
     kv_redis_write_error(call->out, "ERR end the node by its service");
 }
 
-/* module|list, cluster|links: there are none. */
+/* cluster|links: there are none. */
 void kv_redis_translate_empty(struct kv_redis_call *call)
 {
     kv_redis_write_array(call->out, 0);

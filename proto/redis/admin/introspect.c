@@ -1,6 +1,7 @@
 /* COMMAND: what clients and tools learn from the table of commands. */
 #include "common/math/min_max.h"
 #include "proto/redis/access.h"
+#include "proto/redis/admin/modules.h"
 #include "proto/redis/data/stream.h"
 #include "proto/redis/glob.h"
 
@@ -502,8 +503,11 @@ static bool passes_filter(const struct kv_redis_call *call, const struct kv_redi
     if (kv_redis_is(call, 3, "pattern")) {
         return kv_redis_glob(call->words[4], kv_slice_str(command->name));
     }
-    return kv_redis_is(call, 3, "aclcat") &&
-           (kv_redis_categories_of(command) & kv_redis_category_find(call->words[4]));
+    if (kv_redis_is(call, 3, "module")) {
+        return kv_slice_equal(call->words[4], kv_slice_str(KV_REDIS_JSON_MODULE)) &&
+               strcmp(command->group, "json") == 0;
+    }
+    return kv_redis_categories_of(command) & kv_redis_category_find(call->words[4]);
 }
 
 /* Returns how many names pass the filter. Writes them unless `out` is NULL. */

@@ -45,7 +45,7 @@ void kv_redis_translate_type(struct kv_redis_call *call)
     }
 }
 
-const char *kv_redis_type_name(Kv__Type type)
+const char *kv_redis_type_name(Kv__Type type, bool is_json)
 {
     static const char *const names[] = {
         [KV__TYPE__TYPE_NONE] = "none",
@@ -59,6 +59,9 @@ const char *kv_redis_type_name(Kv__Type type)
         [KV__TYPE__TYPE_LIMITER] = "limiter", /* of kvd alone */
     };
 
+    if (is_json) {
+        return "ReJSON-RL";
+    }
     return (size_t)type < sizeof names / sizeof names[0] ? names[type] : "unknown";
 }
 
@@ -67,7 +70,7 @@ void kv_redis_render_type(const struct kv_redis_call *call,
                           struct kv_redis_out *out)
 {
     (void)call;
-    kv_redis_write_text(out, kv_redis_type_name(reply->type->type));
+    kv_redis_write_text(out, kv_redis_type_name(reply->type->type, reply->type->is_json));
 }
 
 void kv_redis_translate_rename(struct kv_redis_call *call)
@@ -220,7 +223,7 @@ static const char *encoding_of(const Kv__KeyValue *kv)
     case KV__TYPE__TYPE_SET:
         return is_packed ? "listpack" : "hashtable";
     default:
-        return kv_redis_type_name(kv->type);
+        return kv_redis_type_name(kv->type, false);
     }
 }
 

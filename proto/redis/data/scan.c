@@ -109,14 +109,16 @@ static bool is_wanted(const struct kv_redis_call *call,
                       const Kv__KeyValue *kv)
 {
     const struct kv_redis_filter *filter = call->memo;
-    const char *type = filter->has_type ? kv_redis_type_name(kv->type) : NULL;
+    const bool is_json = kv->type == KV__TYPE__TYPE_STRING && kv->flags == KV_JSON_MARK &&
+                         !call->client->lacks_json && !kv_redis_is_before(call, KV_JSON_VERSION);
+    const char *type = filter->has_type ? kv_redis_type_name(kv->type, is_json) : NULL;
 
     kv_fiber_step();
     return kv_redis_matcher_accepts(matcher, kv_redis_name_of(call, kv->key)) &&
            (!filter->has_slot || kv_slot_hash(kv_redis_name_of(call, kv->key)) == filter->slot) &&
            (!type || (kv_redis_is_before(call, KV_REDIS_8_VERSION)
                           ? kv_slice_equal(filter->type, kv_slice_str(type))
-                          : kv_redis_word_is(filter->type, type)));
+                          : kv_redis_word_is(filter->type, is_json ? "rejson-rl" : type)));
 }
 
 /* Keys behind `cursor`, or all. */

@@ -131,6 +131,7 @@ static void tell_status(struct kv_net_thread *thread, struct kv_redis_client *cl
 
     client->lacks_channels = version < CHANNELS_VERSION;
     client->lacks_absent_since = version < ABSENT_SINCE_VERSION;
+    client->lacks_json = version < KV_JSON_VERSION;
     client->version = version < 11 ? KV_REDIS_VERSION_BEFORE_11 : KV_REDIS_VERSION;
     client->shard_mode =
         (uint8_t)(thread->shards ? thread->shards->mode : KV__SHARD_MODE__SHARDS_OFF);

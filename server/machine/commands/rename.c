@@ -1,5 +1,6 @@
 /* Commands that leave a key's value as it is: type, rename, copy, touch. */
 #include "common/reached.h"
+#include "proto/keyspace.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/commands/past.h"
 #include "server/machine/store/shards/moves.h"
@@ -57,6 +58,9 @@ int kv_run_type(struct kv_machine *machine, const Kv__Request *request, struct k
         kv_store_get_at(&machine->store, kv_slice_of_proto(command->key), command->at_revision);
     kv__type_result__init(&answer->result.type);
     answer->result.type.type = record ? (Kv__Type)record->type : KV__TYPE__TYPE_NONE;
+    answer->result.type.is_json = record && record->type == KV_MACHINE_TYPE_STRING &&
+                                  kv_record_life(record).flags == KV_JSON_MARK &&
+                                  kv_machine_version(machine) >= KV_JSON_VERSION;
     KV_ANSWER(answer, TYPE, type, type);
     return 0;
 }

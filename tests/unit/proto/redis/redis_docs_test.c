@@ -22,6 +22,7 @@ static const struct {
     {"bitmap", "bitmaps"},
     {"hyperloglog", "HyperLogLogs"},
     {"geo", "geospatial indexes"},
+    {"json", "[JSON](json.md)"},
     {"generic", "keys"},
     {"transactions", "transactions"},
     {"scripting", "[scripts](scripts.md)"},
