@@ -2,6 +2,8 @@
  */
 #include "proto/redis/data/json.h"
 
+#include "common/text/number.h"
+
 static void refuse_arity(struct kv_redis_call *call)
 {
     call->request = NULL;
@@ -24,16 +26,16 @@ static bool read_integer(struct kv_redis_call *call, uint32_t word, int64_t *ret
 /* Reads the word after FORMAT. `text` is the command's name for KV_REDIS_JSON_TEXT. */
 static bool read_form(struct kv_redis_call *call, uint32_t word, const char *text)
 {
-    if (call->protocol < 3) {
-        kv_redis_write_error(call->out, "ERR FORMAT argument is not supported on RESP2");
-        return false;
-    }
     call->options = kv_redis_is(call, word, "expand")    ? KV_REDIS_JSON_EXPAND
                     : kv_redis_is(call, word, "expand1") ? KV_REDIS_JSON_EXPAND1
                                                          : KV_REDIS_JSON_TEXT;
     call->is_long = call->options == KV_REDIS_JSON_EXPAND;
     if (call->options == KV_REDIS_JSON_TEXT && !kv_redis_is(call, word, text)) {
         kv_redis_write_error(call->out, "ERR wrong reply format");
+        return false;
+    }
+    if (call->protocol < 3) {
+        kv_redis_write_error(call->out, "ERR FORMAT argument is not supported on RESP2");
         return false;
     }
     return true;
@@ -108,6 +110,8 @@ void kv_redis_translate_json_get(struct kv_redis_call *call)
             return;
         } else if (white) {
             *white = kv_redis_bytes(call, i);
+        } else if (call->protocol < 3 && read.n_paths > 0) {
+            continue; /* Redis ignores this FORMAT */
         } else if (!read_form(call, i, "string")) {
             return;
         }
@@ -260,10 +264,9 @@ void kv_redis_translate_json_arrinsert(struct kv_redis_call *call)
 void kv_redis_translate_json_arrpop(struct kv_redis_call *call)
 {
     const uint32_t word = call->n_words > 3 && kv_redis_is(call, 2, "format") ? 4 : 2;
-    int64_t index = -1;
     Kv__JsonEdit *edit;
 
-    if ((word == 4 && !read_form(call, 3, "strings")) || !read_integer(call, word + 1, &index)) {
+    if (word == 4 && !read_form(call, 3, "strings")) {
         return;
     }
     if (call->options != KV_REDIS_JSON_TEXT &&
@@ -272,8 +275,10 @@ void kv_redis_translate_json_arrpop(struct kv_redis_call *call)
         return;
     }
     edit = ask_edit(call, word);
-    if (edit) {
-        edit->start = index;
+    /* Redis takes the last element also if the index is no integer. */
+    if (edit &&
+        (word + 1 >= call->n_words || !kv_int64_parse(call->words[word + 1], &edit->start))) {
+        edit->start = -1;
     }
 }
 
