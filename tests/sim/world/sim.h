@@ -373,8 +373,10 @@ struct sim {
 /* sim.c */
 struct sim *sim_new(const struct sim_options *options);
 void sim_free(struct sim *sim);
-/* Runs it to its end and checks everything. False: checkers.message says what is wrong. */
-bool sim_run(struct sim *sim);
+/* Handles events until the condition holds. False: not within the time, or a check has failed. */
+bool sim_run_until(struct sim *sim, bool (*condition)(struct sim *sim), uint64_t max_ms);
+/* Also makes the failure of a shard that of the run. */
+bool sim_has_failed(struct sim *sim);
 uint64_t sim_random(struct sim *sim, enum sim_stream stream, uint64_t below);
 /* Around the mean, never 0. */
 uint64_t sim_random_time(struct sim *sim, enum sim_stream stream, uint64_t mean);
@@ -388,6 +390,10 @@ void sim_note(struct sim *sim, unsigned node, const char *format, ...) KV_PRINTF
 void sim_fail(struct sim *sim, const char *format, ...) KV_PRINTF(2, 3);
 /* The last events, by node. */
 void sim_print_notes(const struct sim *sim, FILE *file);
+
+/* sim_run.c */
+/* Runs it to its end and checks everything. False: checkers.message says what is wrong. */
+bool sim_run(struct sim *sim);
 
 /* sim_profile.c */
 void sim_profile_choose(struct sim *sim);
