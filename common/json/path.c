@@ -6,7 +6,12 @@
 
 #include <string.h>
 
-enum { BYTE_STEPS = 8 };
+/* Memory counts by these sizes, so that builds with other structs decide alike. */
+enum { BYTE_STEPS = 8, SELECTOR_BYTES = 64, SEGMENT_BYTES = 80, TEST_BYTES = 256 };
+_Static_assert(sizeof(struct kv_json_selector) <= SELECTOR_BYTES &&
+                   sizeof(struct kv_json_segment) <= SEGMENT_BYTES &&
+                   sizeof(struct kv_json_test) <= TEST_BYTES,
+               "larger sizes need a new machine version");
 
 #define NO_FUNCTIONS "functions such as length(), count(), match() and search() are not supported"
 
@@ -215,7 +220,7 @@ static bool take_filter(struct parser *parser, struct kv_json_test **link)
         return refuse(parser, "more than 32 levels of filters and parentheses");
     }
     do {
-        struct kv_json_test *test = *link = make(parser, sizeof *test);
+        struct kv_json_test *test = *link = make(parser, TEST_BYTES);
 
         if (!test || !(take(parser, "(") ? take_filter(parser, &test->group)
                                          : take_comparison(parser, test))) {
@@ -261,7 +266,7 @@ static bool take_union(struct parser *parser, struct kv_json_selector *selector)
         if (!take(parser, ",")) {
             return take(parser, "]") || refuse(parser, "expected `,` or `]`");
         }
-        selector->next = make(parser, sizeof *selector);
+        selector->next = make(parser, SELECTOR_BYTES);
         selector = selector->next;
     }
     return false;
@@ -275,7 +280,7 @@ static bool take_segments(struct parser *parser, bool may_omit_dot, struct kv_js
         if (!descends && !take(parser, ".") && peek(parser) != '[' && !may_omit_dot) {
             return true;
         }
-        *link = make(parser, sizeof **link);
+        *link = make(parser, SEGMENT_BYTES);
         if (!*link || !(take(parser, "[") ? take_union(parser, &(*link)->selector)
                                           : take_name(parser, &(*link)->selector))) {
             return false;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 enum { SPLICE_STEPS = 32, SORT_STEPS = 128 };
+_Static_assert(sizeof(struct kv_json_splice) == 32, "its memory counts in the machine version");
 
 static void
 add(const struct kv_json *json, struct kv_json_list *splices, struct kv_json_splice splice)
