@@ -9,7 +9,10 @@
 
 enum {
     SHORT_NUMBER_BYTES = 400, /* any double that is written without an exponent */
-    REAL_STEPS = 100,
+    REAL_STEPS = 50,
+    /* More digits, or an exponent, may need long arithmetic. */
+    EXACT_NUMBER_BYTES = 16,
+    LONG_REAL_STEPS = 400,
     DIGIT_STEPS = 4,
     COMPARE_STEPS = 16,
 };
@@ -67,6 +70,9 @@ struct kv_json_number kv_json_number(struct kv_json_work *work, struct kv_slice 
     }
     memcpy(copy, text.data, text.size);
     copy[text.size] = '\0';
+    if (text.size > EXACT_NUMBER_BYTES || strpbrk(copy, "eE")) {
+        kv_json_spend(work, LONG_REAL_STEPS);
+    }
     return (struct kv_json_number){.real = kv_decimal_read(copy, NULL)};
 }
 

@@ -12,7 +12,7 @@
 
 #define EDIT(name) KV__JSON_EDIT__OPERATION__##name
 
-enum { MATCH_STEPS = 16, FORMAT_STEPS = 400 };
+enum { MATCH_STEPS = 16, FORMAT_STEPS = 2000 };
 
 struct editor {
     struct kv_json_command command;
