@@ -1,35 +1,189 @@
-/* Recognizes compact text. Each command does this for its whole document, so it is one loop that
- * makes no tokens. compact.c reads every text that fails here, and names its fault. */
+/* Recognizes compact text, which each command does for its whole document. pass_item() knows the
+ * whole grammar. pass_block() takes the usual items several times as fast, and leaves the others to
+ * it. compact.c reads every text that fails here, and names its fault. */
+#include "common/inline.h"
+#include "common/json/block.h"
 #include "common/json/members.h"
 #include "common/json/splice.h"
 #include "common/text/json_read.h"
-#include "common/text/number.h"
 #include "common/text/text.h"
 
 #include <math.h>
 
 enum {
-    COMPARED_NAMES_MAX = 8,    /* of an object; more are hashed */
+    COMPARED_NAMES_MAX = 24,   /* of an object; more are hashed */
     FINITE_NUMBER_BYTES = 200, /* with an exponent of two digits at most */
-    FIRST_NAMES = 64,
-};
-
-struct name {
-    uint32_t at, size; /* with the quotes */
-};
-
-struct checker {
-    struct kv_json *json;
-    struct kv_json_list *splices;
-    struct kv_json_list names; /* of the open objects */
-    struct kv_json_members members;
+    BLOCK_NAMES_MAX = KV_JSON_BLOCK_BYTES / 3,
+    FIRST_NAMES = 128,
+    BUCKETS_PER_NAME = 8,
+    NAME_STEPS = 4,
+    BLOCK_READ_BYTES = KV_JSON_BLOCK_BYTES + 8, /* a word may begin at a block's end */
 };
 
 /* An open array or object. */
 struct level {
     uint32_t closer;
-    uint32_t names_size; /* when it began */
+    uint32_t first_name;
 };
+
+/* A name with its quotes. */
+struct name {
+    uint32_t at;
+    union {
+        uint32_t end;
+        uint32_t hash; /* within find_duplicates() */
+    };
+};
+
+struct duplicate {
+    uint32_t first, later;
+};
+
+struct checker {
+    struct kv_json *json;
+    struct kv_json_list names;  /* of the open objects */
+    struct kv_json_list counts; /* see count_hashes() */
+    struct kv_json_members members;
+    struct kv_json_list duplicates;
+};
+
+/* What changes with each token. Only inlined functions take it, so it stays in registers. */
+struct state {
+    struct checker *checker;
+    struct kv_slice text;
+    struct level *levels; /* the first is outside of the document */
+    struct name *names;
+    size_t depth, n_names;
+};
+
+/* ---------------------------------------------------------------- levels and names */
+
+static inline bool is_in_object(const struct state *state)
+{
+    return state->levels[state->depth].closer == '}';
+}
+
+/* Makes room for the names of a block. */
+static inline bool reserve_names(struct state *state)
+{
+    struct checker *checker = state->checker;
+
+    if ((state->n_names + BLOCK_NAMES_MAX) * sizeof(struct name) <= checker->names.capacity) {
+        return true;
+    }
+    checker->names.size = state->n_names * sizeof(struct name);
+    kv_json_reserve(checker->json->work, &checker->names, BLOCK_NAMES_MAX * sizeof(struct name));
+    state->names = checker->names.data;
+    return checker->json->work->status == 0;
+}
+
+static inline void add_name(struct state *state, size_t at, size_t end)
+{
+    state->names[state->n_names++] = (struct name){.at = (uint32_t)at, .end = (uint32_t)end};
+}
+
+static inline uint8_t *count_of(const struct kv_json_list *counts, uint64_t hash)
+{
+    return (uint8_t *)counts->data + (hash * counts->size >> 32);
+}
+
+/* Hashes the names, and counts up to 2 for each bucket. Moves the names that share a bucket to the
+ * front, and returns their number. Unlike a table, this has no branch that depends on a name. */
+static size_t count_hashes(struct checker *checker, struct name *names, size_t n)
+{
+    const struct kv_json json = *checker->json;
+    struct kv_json_list counts;
+    size_t n_shared = 0;
+
+    if (!kv_json_reserve(json.work, &checker->counts, n * BUCKETS_PER_NAME)) {
+        return 0;
+    }
+    counts = (struct kv_json_list){.data = checker->counts.data, .size = n * BUCKETS_PER_NAME};
+    memset(counts.data, 0, counts.size);
+    for (size_t i = 0; i < n && kv_json_spend(json.work, NAME_STEPS); i++) {
+        names[i].hash = kv_json_name(json.text, names[i].at, names[i].end).hash;
+    }
+    for (size_t i = 0; i < n; i++) {
+        uint8_t *count = count_of(&counts, names[i].hash);
+
+        *count = (uint8_t)(*count + (*count < 2));
+    }
+    for (size_t i = 0; i < n; i++) {
+        names[n_shared] = names[i];
+        n_shared += *count_of(&counts, names[i].hash) == 2;
+    }
+    return n_shared;
+}
+
+static KV_APART void find_duplicates(struct checker *checker, struct name *names, size_t n)
+{
+    const struct kv_json *json = checker->json;
+
+    n = count_hashes(checker, names, n);
+    kv_json_members_reset(&checker->members, n);
+    for (size_t i = 0; i < n && kv_json_spend(json->work, NAME_STEPS); i++) {
+        const struct kv_json_name name = {names[i].at, names[i].hash};
+        struct kv_json_name *slot = kv_json_members_slot(&checker->members, json, name);
+
+        if (slot->at == 0) {
+            *slot = name;
+        } else {
+            const struct duplicate duplicate = {slot->at, name.at};
+
+            kv_json_add(json->work, &checker->duplicates, &duplicate, sizeof duplicate);
+        }
+    }
+}
+
+/* Returns the size, the first byte and the last byte of a name. */
+static inline uint32_t tag_of(const uint8_t *text, struct name name)
+{
+    return (name.end - name.at) << 16 | (uint32_t)text[name.at + 1] << 8 | text[name.end - 2];
+}
+
+/* Tells most small objects from those with duplicates, without hashing their names. */
+static inline bool may_have_duplicates(const uint8_t *text, const struct name *names, size_t n)
+{
+    uint64_t seen = 0;
+
+    for (size_t i = 0; i < n && n <= COMPARED_NAMES_MAX; i++) {
+        const uint32_t tag = tag_of(text, names[i]);
+        const uint64_t bit = UINT64_C(1) << (tag * UINT32_C(0x9e3779b1) >> 26);
+
+        for (size_t k = 0; (seen & bit) != 0 && k < i; k++) {
+            if (tag_of(text, names[k]) == tag) {
+                return true;
+            }
+        }
+        seen |= bit;
+    }
+    return n > COMPARED_NAMES_MAX;
+}
+
+static inline bool begin_level(struct state *state, uint8_t opener)
+{
+    struct kv_json *json = state->checker->json;
+
+    if (state->depth == json->depth && ++json->depth > KV_JSON_DEPTH_MAX) {
+        return false;
+    }
+    state->levels[++state->depth] = (struct level){opener + (']' - '['), (uint32_t)state->n_names};
+    return true;
+}
+
+static inline bool end_level(struct state *state, uint8_t closer)
+{
+    const struct level level = state->levels[state->depth--];
+    const size_t n = state->n_names - level.first_name;
+
+    if (may_have_duplicates(state->text.data, state->names + level.first_name, n)) {
+        find_duplicates(state->checker, state->names + level.first_name, n);
+    }
+    state->n_names = level.first_name;
+    return closer == level.closer;
+}
+
+/* ---------------------------------------------------------------- token by token */
 
 /* Returns 0 at the end of the text. */
 static inline uint8_t byte_at(struct kv_slice text, size_t at)
@@ -56,7 +210,7 @@ static size_t special_size(struct kv_slice rest)
 
 /* The functions pass_*() return the offset after what begins at `at`; 0: it is not compact. */
 
-static size_t pass_special_string(const struct kv_json *json, size_t at)
+static KV_APART size_t pass_special_string(const struct kv_json *json, size_t at)
 {
     const struct kv_slice text = json->text;
 
@@ -124,110 +278,169 @@ static inline size_t pass_scalar(const struct kv_json *json, struct kv_slice tex
                       : pass_word(text, at, "null");
 }
 
-/* Also passes the colon, and notes the name. */
-static inline size_t pass_name(struct checker *checker, struct kv_slice text, size_t at)
+/* Passes from the start of an item or of the document to the start of the next item, at any level,
+ * or to the document's end. */
+static inline size_t pass_item(struct state *state, struct kv_slice text, size_t at)
 {
-    const size_t end = byte_at(text, at) == '"' ? pass_string(checker->json, text, at) : 0;
-    const struct name name = {(uint32_t)at, (uint32_t)(end - at)};
+    if (is_in_object(state)) {
+        const size_t end =
+            byte_at(text, at) == '"' ? pass_string(state->checker->json, text, at) : 0;
 
-    kv_json_add(checker->json->work, &checker->names, &name, sizeof name);
-    return end != 0 && byte_at(text, end) == ':' ? end + 1 : 0;
+        if (end == 0 || byte_at(text, end) != ':') {
+            return 0;
+        }
+        add_name(state, at, end);
+        at = end + 1;
+    }
+    if (!kv_json_opens(byte_at(text, at))) {
+        at = pass_scalar(state->checker->json, text, at);
+    } else if (!begin_level(state, text.data[at++])) {
+        return 0;
+    } else if (!kv_json_closes(byte_at(text, at))) {
+        return at;
+    }
+    while (at != 0 && state->depth > 0) {
+        if (byte_at(text, at) == ',') {
+            return at + 1;
+        }
+        at = end_level(state, byte_at(text, at)) ? at + 1 : 0;
+    }
+    return at;
 }
 
-/* Tells whether two names have the same size, first byte and last byte. */
-static inline bool has_similar_names(const uint8_t *text, const struct name *names, size_t n)
-{
-    uint32_t tags[COMPARED_NAMES_MAX];
-    bool is_found = false;
+/* ---------------------------------------------------------------- block by block */
 
-    for (size_t i = 0; i < n; i++) {
-        tags[i] = names[i].size << 16 | (uint32_t)text[names[i].at + 1] << 8 |
-                  text[names[i].at + names[i].size - 2];
-        for (size_t k = 0; k < i; k++) {
-            is_found |= tags[k] == tags[i];
+/* The masks of a block that begins with an item. Shifted left, a mask marks the following bytes. */
+struct tokens {
+    uint64_t strings, commas, colons, openers, closers;
+};
+
+/* Returns a bit in or right after each scalar that is no word, and no number without an exponent.
+ */
+static inline uint64_t find_other_scalars(const uint8_t *block, uint64_t scalars)
+{
+    const uint64_t starts = scalars & ~(scalars << 1), digits = kv_json_digits(block) & scalars;
+    const uint64_t minuses = kv_json_minuses(block) & starts;
+    const uint64_t first_digits = digits & (starts | minuses << 1);
+    /* A sum carries a bit through the digits of the whole part. */
+    const uint64_t points = kv_json_points(block) & (digits + first_digits);
+    uint64_t words = 0;
+
+    for (uint64_t rest = starts & ~(digits | minuses); rest != 0; rest &= rest - 1) {
+        const uint8_t *word = block + kv_json_lowest(rest);
+        const uint64_t is_short = (memcmp(word, "true", 4) == 0) | (memcmp(word, "null", 4) == 0);
+        const uint64_t is_false = (word[0] == 'f') & (memcmp(word + 1, "alse", 4) == 0);
+
+        words |= (is_short * 0xf + is_false * 0x1f) << kv_json_lowest(rest);
+    }
+    return (scalars & ~(digits | minuses | points | words)) | (words << 1 & digits) |
+           ((minuses | points) << 1 & ~digits) |
+           ((first_digits & kv_json_zeros(block)) << 1 & digits);
+}
+
+/* Finds the tokens of a block. Keeps only the commas before the first token that is unusual, or
+ * cannot follow the one before it. */
+static inline struct tokens find_tokens(const uint8_t *block)
+{
+    const uint64_t quotes = kv_json_quotes(block), strings = kv_json_strings(quotes);
+    const uint64_t plain = ~(strings | quotes) & kv_json_below(kv_json_specials(block));
+    struct tokens tokens = {.strings = strings, .commas = kv_json_commas(block) & plain};
+    uint64_t scalars, starts, due, faults;
+
+    if (tokens.commas == 0) {
+        return tokens;
+    }
+    tokens.colons = kv_json_colons(block) & plain;
+    tokens.openers = kv_json_openers(block) & plain;
+    tokens.closers = kv_json_closers(block) & plain;
+    scalars = plain & ~(tokens.commas | tokens.colons | tokens.openers | tokens.closers);
+    /* A value or name must start where one is due, and nowhere else. */
+    starts = (quotes & strings) | tokens.openers | (scalars & ~(scalars << 1));
+    due = 1 | (tokens.commas | tokens.colons) << 1 | (tokens.openers << 1 & ~tokens.closers);
+    faults = (starts ^ due) | (scalars != 0 ? find_other_scalars(block, scalars) : 0) |
+             (tokens.colons & ~(quotes << 1));
+    /* With a branch, the next block need not wait for the faults. */
+    if (__builtin_expect_with_probability((tokens.commas & ~kv_json_below(faults)) != 0, 0, 1)) {
+        tokens.commas &= kv_json_below(faults);
+    }
+    return tokens;
+}
+
+/* Passes from the start of an item to the block's last comma. Returns `at` if there is none. */
+static inline size_t pass_block(struct state *state, const uint8_t *block, size_t at)
+{
+    const struct tokens tokens = find_tokens(block);
+    const uint64_t opening_quotes = tokens.strings & ~(tokens.strings << 1);
+    uint64_t passed, rest, items, names = 0, in_object = is_in_object(state) ? UINT64_MAX : 0;
+
+    if (tokens.commas == 0) {
+        return at;
+    }
+    passed = (UINT64_C(1) << kv_json_highest(tokens.commas)) - 1;
+    rest = (tokens.colons | tokens.openers | tokens.closers) & passed;
+    for (; rest != 0; rest &= rest - 1) {
+        const uint64_t before = kv_json_below(rest);
+        const size_t i = kv_json_lowest(rest);
+
+        if (block[i] == ':') {
+            const size_t name = kv_json_highest(opening_quotes & before);
+
+            names |= UINT64_C(1) << name;
+            add_name(state, at + name, at + i);
+        } else if (kv_json_opens(block[i]) ? begin_level(state, block[i])
+                                           : end_level(state, block[i]) && state->depth > 0) {
+            in_object = (in_object & (before << 1 | 1)) | (is_in_object(state) ? ~before << 1 : 0);
+        } else {
+            return 0;
         }
     }
-    return is_found;
+    /* The items of objects, and nothing else, begin with a name. */
+    items = (1 | (tokens.commas | tokens.openers) << 1) & ~tokens.closers & passed;
+    return names == (items & in_object) ? at + kv_json_highest(tokens.commas) + 1 : 0;
 }
 
-static void remove_duplicates(struct checker *checker, const struct name *names, size_t n)
+/* ---------------------------------------------------------------- the document */
+
+static KV_APART void remove_duplicates(const struct checker *checker, struct kv_json_list *splices)
 {
     const struct kv_json *json = checker->json;
+    const struct duplicate *all = checker->duplicates.data;
 
-    if (!kv_json_members_reset(&checker->members, n)) {
-        return;
-    }
-    for (size_t i = 0; i < n; i++) {
-        const size_t at = names[i].at, size = names[i].size;
-        uint32_t *first =
-            kv_json_members_slot(&checker->members, kv_json_span(json, at, at + size));
+    for (size_t i = 0; i < checker->duplicates.size / sizeof *all && json->work->status == 0; i++) {
+        const size_t value = kv_json_string_end(json, all[i].later) + 1;
+        const struct kv_slice text = kv_json_value(json, value);
 
-        if (json->work->status != 0) {
-            return;
-        }
-        if (*first == 0) {
-            *first = names[i].at;
-        } else {
-            kv_json_replace(
-                json, checker->splices, *first + size + 1, kv_json_value(json, at + size + 1));
-            kv_json_remove(json, checker->splices, at, kv_json_end(json, at));
-        }
+        kv_json_replace(json, splices, all[i].first + (value - all[i].later), text);
+        kv_json_remove(json, splices, all[i].later, value + text.size);
     }
 }
 
-static inline void end_level(struct checker *checker, const struct level *level)
-{
-    const struct name *names =
-        (const struct name *)checker->names.data + level->names_size / sizeof *names;
-    const size_t n = (checker->names.size - level->names_size) / sizeof *names;
-
-    if (n > COMPARED_NAMES_MAX ||
-        (n > 1 && has_similar_names(checker->json->text.data, names, n))) {
-        remove_duplicates(checker, names, n);
-    }
-    checker->names.size = level->names_size;
-}
-
-bool kv_json_check(struct kv_json *json, struct kv_json_list *splices)
+KV_FLAT bool kv_json_check(struct kv_json *json, struct kv_json_list *splices)
 {
     const struct kv_slice text = json->text;
     struct name first_names[FIRST_NAMES];
-    struct checker checker = {json, splices, {first_names, 0, sizeof first_names}, {.json = json}};
     struct level levels[KV_JSON_DEPTH_MAX + 1];
-    size_t at = 0, counted = 0, depth = 0;
+    struct checker checker = {.json = json,
 
+                              .names = {first_names, 0, sizeof first_names},
+                              .members.json = json};
+    struct state state = {
+        .checker = &checker, .text = text, .levels = levels, .names = first_names};
+    size_t at = 0;
+
+    levels[0] = (struct level){0};
     json->depth = 0;
-    for (;;) {
-        const uint8_t c = byte_at(text, at);
-        bool is_complete = true; /* the value that begins here */
+    do {
+        const size_t from = at;
 
-        if (!kv_json_opens(c)) {
-            at = pass_scalar(json, text, at);
-        } else if (depth < KV_JSON_DEPTH_MAX) {
-            levels[++depth] = (struct level){c == '[' ? ']' : '}', (uint32_t)checker.names.size};
-            json->depth = depth > json->depth ? depth : json->depth;
-            is_complete = byte_at(text, ++at) == levels[depth].closer;
-        } else {
+        if (state.depth > 0 && text.size - at >= BLOCK_READ_BYTES) {
+            at = pass_block(&state, text.data + at, at);
+        }
+        at = at == from ? pass_item(&state, text, at) : at;
+        if (at == 0 || !kv_json_spend(json->work, at - from) || !reserve_names(&state)) {
             return false;
         }
-        if (at == 0) {
-            return false;
-        }
-        for (; is_complete && depth > 0 && byte_at(text, at) != ','; at++) {
-            if (byte_at(text, at) != levels[depth].closer) {
-                return false;
-            }
-            end_level(&checker, &levels[depth--]);
-        }
-        if (depth == 0 || at - counted >= KV_JSON_CHARGED_STEPS) {
-            if (!kv_json_spend(json->work, at - counted) || depth == 0) {
-                return json->work->status == 0 && at == text.size;
-            }
-            counted = at;
-        }
-        at += is_complete;
-        if (levels[depth].closer == '}' && (at = pass_name(&checker, text, at)) == 0) {
-            return false;
-        }
-    }
+    } while (state.depth > 0);
+    remove_duplicates(&checker, splices);
+    return at == text.size && json->work->status == 0;
 }

@@ -34,11 +34,6 @@ static bool exchange_bit(uint8_t *bits, size_t i, bool value)
     return former;
 }
 
-static struct kv_slice name_of(const struct kv_json *json, size_t member)
-{
-    return kv_json_span(json, member, kv_json_string_end(json, member));
-}
-
 /* Copies a member or an object of the patch that has no target. Leaves out the members that are
  * null, except within arrays. */
 static void add_without_nulls(const struct kv_json *patch, size_t at, struct kv_json_list *to)
@@ -87,13 +82,16 @@ static void merge_objects(struct merger *merger, struct pair pair)
 
     kv_json_members_reset(&merger->members, n_unused);
     for (size_t at = kv_json_first(patch, pair.patch); at != 0; at = kv_json_after(patch, at, 1)) {
-        *kv_json_members_slot(&merger->members, name_of(patch, at)) = (uint32_t)at;
+        const struct kv_json_name name =
+            kv_json_name(patch->text, at, kv_json_string_end(patch, at));
+
+        *kv_json_members_slot(&merger->members, patch, name) = name;
     }
     while (n_unused > 0 && json->text.data[member] != '}' && json->work->status == 0) {
-        const struct kv_slice name = name_of(json, member);
-        const uint32_t found = *kv_json_members_slot(&merger->members, name);
-        const struct pair inner = {(uint32_t)(member + name.size + 1),
-                                   (uint32_t)(found + name.size + 1)};
+        const size_t colon = kv_json_string_end(json, member);
+        const struct kv_json_name name = kv_json_name(json->text, member, colon);
+        const size_t found = kv_json_members_slot(&merger->members, json, name)->at;
+        const struct pair inner = {(uint32_t)colon + 1, (uint32_t)(found + colon - member) + 1};
 
         if (found != 0 && json->work->status == 0) {
             exchange_bit(merger->is_used, found, true);

@@ -1,88 +1,80 @@
 /* Moves through compact text. */
 #include "common/json/document.h"
 
+#include "common/inline.h"
+#include "common/json/block.h"
 #include "common/math/min_max.h"
 
 #include <string.h>
-#ifdef __SSE2__
-#include <emmintrin.h>
-#endif
 
-enum { BLOCK_BYTES = 16, BLOCK_STEPS = 8, STRING_STEPS = 8, STRING_BYTES_PER_STEP = 8 };
+enum { BLOCK_STEPS = 32, STRING_STEPS = 8, STRING_BYTES_PER_STEP = 8 };
 
-typedef int8_t block __attribute__((vector_size(BLOCK_BYTES)));
-
-/* Returns a bit for each byte of a comparison's result. */
-static inline unsigned bits_of(block marks)
-{
-#ifdef __SSE2__
-    return (unsigned)_mm_movemask_epi8((__m128i)marks);
-#else
-    const uint64_t ones = UINT64_MAX / 255, places = UINT64_C(0x8040201008040201);
-    const uint8_t *bytes = (const uint8_t *)&marks;
-
-    return (unsigned)((kv_get_u64(bytes) & places) * ones >> 56 |
-                      (kv_get_u64(bytes + 8) & places) * ones >> 56 << 8);
-#endif
-}
-
-/* What a block takes over from the one before it. */
-struct carry {
-    unsigned in_string; /* 0 or 1 each */
-    unsigned is_escaped;
+/* A pass over the items of one array or object, block by block. */
+struct scan {
+    size_t at;                      /* of the block */
+    size_t bracket;                 /* that ends the items; 0: it is in a later block */
+    size_t depth;                   /* within an item */
+    uint64_t in_string, is_escaped; /* 0 or 1: the next block begins so */
 };
 
-/* Returns a bit for each comma and bracket outside of strings. The parity of the quotes before a
- * byte tells whether it is in one (Langdale and Lemire, Parsing Gigabytes of JSON per Second). */
-static inline unsigned find_structure(struct kv_slice rest, struct carry *carry)
+/* Returns the mask of the commas between the items. An error does not end a scan: callers rely on
+ * its offsets. */
+static KV_INLINE uint64_t scan_block(const struct kv_json *json, struct scan *scan)
 {
-    unsigned escaped = carry->is_escaped, strings;
-    block bytes;
+    const uint8_t *block = json->text.data + scan->at;
+    uint64_t escaped = scan->is_escaped, outer = scan->depth == 0 ? UINT64_MAX : 0;
+    uint64_t strings, openers, brackets;
+    uint8_t last[KV_JSON_BLOCK_BYTES];
 
-    if (rest.size >= BLOCK_BYTES) {
-        memcpy(&bytes, rest.data, BLOCK_BYTES);
-    } else {
-        block last = {0};
+    kv_json_spend(json->work, BLOCK_STEPS);
+    if (json->text.size - scan->at < sizeof last) {
+        block = memcpy(memset(last, 0, sizeof last), block, json->text.size - scan->at);
+    }
+    scan->is_escaped = 0;
+    for (uint64_t slashes = kv_json_backslashes(block); slashes != 0; slashes &= slashes - 1) {
+        const uint64_t escape = slashes & -slashes & ~escaped;
 
-        memcpy(&last, rest.data, rest.size);
-        bytes = last;
+        escaped |= escape << 1;
+        scan->is_escaped = escape >> 63;
     }
-    for (unsigned slashes = bits_of(bytes == '\\'); slashes != 0; slashes &= slashes - 1) {
-        escaped |= (slashes & -slashes & ~escaped) << 1;
+    strings = kv_json_strings((kv_json_quotes(block) & ~escaped) ^ scan->in_string);
+    scan->in_string = strings >> 63;
+    openers = kv_json_openers(block);
+    brackets = (openers | kv_json_closers(block)) & ~strings;
+    for (; brackets != 0; brackets &= brackets - 1) {
+        const uint64_t bit = brackets & -brackets;
+        const size_t opens = (openers & bit) != 0;
+
+        if (scan->depth + opens == 0) {
+            scan->bracket = scan->at + kv_json_lowest(bit);
+            outer &= bit - 1;
+            break;
+        }
+        outer ^= scan->depth + opens == 1 ? -bit : 0;
+        scan->depth += 2 * opens - 1;
     }
-    strings = (bits_of(bytes == '"') & ~escaped) ^ carry->in_string;
-    strings ^= strings << 1;
-    strings ^= strings << 2;
-    strings ^= strings << 4;
-    strings ^= strings << 8;
-    *carry = (struct carry){strings >> (BLOCK_BYTES - 1) & 1, escaped >> BLOCK_BYTES};
-    return bits_of((bytes == ',') | ((bytes | 0x20) == '{') | ((bytes | 0x20) == '}')) & ~strings;
+    return outer != 0 ? kv_json_commas(block) & outer & ~strings : 0;
 }
 
 struct kv_json_run kv_json_skip(const struct kv_json *json, size_t at, size_t n)
 {
-    static const int8_t levels[256] = {['['] = 1, ['{'] = 1, [']'] = -1, ['}'] = -1};
-    const struct kv_slice text = json->text;
-    struct carry carry = {0};
+    struct scan scan = {.at = at};
     size_t n_commas = 0;
-    int depth = 0;
 
-    for (;; at += BLOCK_BYTES) {
-        unsigned marks = find_structure(kv_slice_after(text, at), &carry);
+    for (; scan.bracket == 0; scan.at += KV_JSON_BLOCK_BYTES) {
+        uint64_t commas = scan_block(json, &scan);
 
-        /* An error does not end the loop: callers rely on the offset. */
-        kv_json_spend(json->work, BLOCK_STEPS);
-        for (; marks != 0; marks &= marks - 1) {
-            const size_t mark = at + (size_t)__builtin_ctz(marks);
-            const int step = (int)levels[text.data[mark]];
-
-            n_commas += (depth | step) == 0;
-            depth += step;
-            if (n_commas == n || depth < 0) {
-                return (struct kv_json_run){n_commas + (depth < 0), mark};
+        if (n - n_commas > KV_JSON_BLOCK_BYTES) {
+            n_commas += (size_t)__builtin_popcountll(commas);
+            continue;
+        }
+        for (; commas != 0; commas &= commas - 1) {
+            if (++n_commas == n) {
+                return (struct kv_json_run){n, scan.at + kv_json_lowest(commas)};
             }
         }
     }
+    return (struct kv_json_run){n_commas + 1, scan.bracket};
 }
 
 struct kv_json_run kv_json_items(const struct kv_json *json, size_t value)
@@ -135,15 +127,30 @@ size_t kv_json_after(const struct kv_json *json, size_t item, size_t n)
     return json->text.data[end] == ',' && json->work->status == 0 ? end + 1 : 0;
 }
 
+static inline bool has_name(const struct kv_json *json, size_t member, struct kv_slice name)
+{
+    const uint8_t *text = json->text.data + member;
+
+    return member + name.size < json->text.size &&
+           memcmp(text + name.size - 2, name.data + name.size - 2, 2) == 0 &&
+           kv_json_spend(json->work, name.size / STRING_BYTES_PER_STEP) &&
+           memcmp(text, name.data, name.size) == 0;
+}
+
 size_t kv_json_member(const struct kv_json *json, size_t object, struct kv_slice name)
 {
-    const uint8_t *text = json->text.data;
-    size_t item = kv_json_first(json, object);
+    struct scan scan = {.at = object + 1};
 
-    for (; item != 0 && item + name.size < json->text.size; item = kv_json_after(json, item, 1)) {
-        if (text[item + name.size - 2] == name.data[name.size - 2] &&
-            memcmp(text + item, name.data, name.size) == 0) {
-            return kv_json_spend(json->work, name.size / STRING_BYTES_PER_STEP) ? item : 0;
+    if (has_name(json, scan.at, name)) {
+        return scan.at;
+    }
+    for (; scan.bracket == 0; scan.at += KV_JSON_BLOCK_BYTES) {
+        for (uint64_t commas = scan_block(json, &scan); commas != 0; commas &= commas - 1) {
+            const size_t member = scan.at + kv_json_lowest(commas) + 1;
+
+            if (has_name(json, member, name)) {
+                return member;
+            }
         }
     }
     return 0;
