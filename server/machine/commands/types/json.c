@@ -7,6 +7,7 @@
 #include <string.h>
 
 enum { ALLOCATION_OVERHEAD_BYTES = 16, SMALL_RESULT_BYTES = 256, COPIED_BYTES_PER_STEP = 8 };
+enum { SMALL_BLOCK_BYTES = 2 * KV_KIB, UNUSED_CHUNK_BYTES = 16 * KV_KIB };
 
 _Static_assert(offsetof(struct kv_json_command, work) == 0, "the ops find the command");
 
@@ -27,7 +28,10 @@ static void *allocate(struct kv_json_work *work, size_t size)
     if (work->status != 0) {
         return NULL;
     }
-    store->held.scratch_bytes += size + ALLOCATION_OVERHEAD_BYTES;
+    /* A block may leave up to its own size unused in the former chunk of the arena. */
+    store->held.scratch_bytes +=
+        size + (size <= SMALL_BLOCK_BYTES ? ALLOCATION_OVERHEAD_BYTES
+                                          : kv_min_size(size, UNUSED_CHUNK_BYTES));
     return kv_store_alloc(store, size);
 }
 
