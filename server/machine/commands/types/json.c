@@ -73,7 +73,11 @@ bool kv_json_load(struct kv_json_command *command, ProtobufCBinaryData key, bool
         work->status = may_be_absent ? 0 : kv_answer_not_found(answer);
         return may_be_absent;
     }
-    work->status = work->status ? work->status : read_text(command, &text);
+    if (work->status != 0) {
+        work->error = "Existing key has wrong Redis type";
+        return false;
+    }
+    work->status = read_text(command, &text);
     if (!kv_json_open(work, text, &command->json) && work->status == KV_INVALID) {
         work->status = KV_WRONG_TYPE;
     }
