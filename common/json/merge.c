@@ -15,6 +15,7 @@ struct merger {
     struct kv_json_members members; /* of an object of the patch */
     uint8_t *is_patched;            /* a bit for each offset of the document; NULL: one match */
     uint8_t *is_used;               /* the same of the patch: the target has that member */
+    size_t copied_bytes;            /* from the patch */
 };
 
 static uint8_t *make_bits(const struct kv_json *json)
@@ -36,10 +37,11 @@ static bool exchange_bit(uint8_t *bits, size_t i, bool value)
 
 /* Copies a member or an object of the patch that has no target. Leaves out the members that are
  * null, except within arrays. */
-static void add_without_nulls(const struct kv_json *patch, size_t at, struct kv_json_list *to)
+static void add_without_nulls(struct merger *merger, size_t at, struct kv_json_list *to)
 {
+    const struct kv_json *patch = merger->patch;
     const uint8_t *text = patch->text.data;
-    const size_t end = kv_json_end(patch, at);
+    const size_t end = kv_json_end(patch, at), size_before = to->size;
 
     while (at < end && kv_json_spend(patch->work, 1)) {
         size_t next = at + 1;
@@ -57,6 +59,12 @@ static void add_without_nulls(const struct kv_json *patch, size_t at, struct kv_
         }
         at = next;
     }
+    merger->copied_bytes += to->size - size_before;
+    if (merger->copied_bytes > KV_VALUE_BYTES_MAX) {
+        kv_json_fail(patch->work,
+                     KV_TOO_LARGE,
+                     "the document would exceed the maximum allowed size (value-limit)");
+    }
 }
 
 /* Appends the members of the patch that the target lacks, and clears the bits of the others. */
@@ -67,7 +75,7 @@ static void append_unused(struct merger *merger, size_t object, size_t target_en
 
     for (size_t at = kv_json_first(patch, object); at != 0; at = kv_json_after(patch, at, 1)) {
         if (!exchange_bit(merger->is_used, at, false)) {
-            add_without_nulls(patch, at, &added);
+            add_without_nulls(merger, at, &added);
         }
     }
     if (added.size > 0) {
@@ -121,7 +129,7 @@ static void merge_pair(struct merger *merger, struct pair pair)
     if (patch->text.data[pair.patch] != '{') {
         kv_json_replace(json, merger->splices, pair.target, kv_json_value(patch, pair.patch));
     } else if (json->text.data[pair.target] != '{') {
-        add_without_nulls(patch, pair.patch, &object);
+        add_without_nulls(merger, pair.patch, &object);
         kv_json_replace(json, merger->splices, pair.target, kv_json_text_of(&object));
     } else {
         merge_objects(merger, pair);

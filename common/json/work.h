@@ -1,7 +1,7 @@
 /* The steps, the memory and the first error of one command on a JSON document. All files of this
  * folder take it. After an error their functions return soon, with results that are safe to use and
  * mean nothing. Pure: all that is counted here, and each text of an error, is a part of the machine
- * version. docs/internals/json.md explains the folder. */
+ * version. docs/internals/redis.md explains the folder. */
 #ifndef KV_COMMON_JSON_WORK_H
 #define KV_COMMON_JSON_WORK_H
 
@@ -13,11 +13,14 @@ enum {
     KV_JSON_FILTER_DEPTH_MAX = 32, /* of filters and parentheses: their functions are recursive */
     KV_JSON_PATH_BYTES_MAX = 256 * KV_KIB, /* a union of some thousand names */
     /* A step takes about a nanosecond. A command has the base, and more for each byte of its
-     * document and its values. A filter with ten comparisons on all values of a document fits. */
+     * document and its values. A filter with ten comparisons on an array of small objects fits. */
     KV_JSON_BASE_STEPS = 64 * KV_MIB,
     KV_JSON_STEPS_PER_BYTE = 128,
     KV_JSON_CHARGED_STEPS = 16 * KV_KIB, /* between two calls of `charge` */
     KV_JSON_BASE_MATCHES = 65536,        /* of a path, beside one for each value that may exist */
+    /* Nested matches and indentation make a result larger than its document. */
+    KV_JSON_BASE_RESULT_BYTES = 16 * KV_MIB,
+    KV_JSON_RESULT_BYTES_PER_BYTE = 8,
 };
 
 struct kv_json_work;

@@ -88,6 +88,12 @@ bool kv_json_load(struct kv_json_command *command, ProtobufCBinaryData key, bool
 /* As with Get, one whole value is answered whatever the reply limit is. */
 static bool has_reply_room(struct kv_json_command *command, size_t more)
 {
+    if (command->result.size + more >
+        KV_JSON_BASE_RESULT_BYTES + KV_JSON_RESULT_BYTES_PER_BYTE * command->json.text.size) {
+        return kv_json_fail(&command->work,
+                            KV_TOO_LARGE,
+                            "the result is too large: use fewer matches, or less white space");
+    }
     if (command->work.status == 0 &&
         command->result.size + more >
             kv_max_u64(kv_reply_room(command->machine), command->json.text.size + 2)) {
