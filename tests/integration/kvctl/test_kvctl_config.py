@@ -676,6 +676,7 @@ def test_guide(cluster, tmp_path):
     """docs/guide/service-configuration.md as it stands: each block runs, and the last lines are what the keys say."""
     page = (ROOT / "docs" / "guide" / "service-configuration.md").read_text()
     blocks = re.findall(r"^```sh\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)
+    blocks = [block for block in blocks if "JSON.SET" not in block]  # test_docs_json.py runs it
     result = subprocess.run(["bash", "-ec", "\n".join(blocks)], cwd=tmp_path, capture_output=True, text=True, timeout=60,
                             env={**os.environ, "KVCTL_ENDPOINTS": cluster.endpoints(), "KVCTL_HISTORY": "",
                                  "PATH": f"{os.path.dirname(KVCTL)}:{os.environ['PATH']}"})

@@ -73,7 +73,7 @@ def load(cluster):
 
 
 def save(browser, name):
-    path = ROOT / "docs" / "guide" / f"console-{name}.png"
+    path = ROOT / "docs" / "guide" / "images" / f"console-{name}.png"
     path.write_bytes(browser.screenshot())
     subprocess.run(["optipng", "-quiet", "-o1", path], check=True)
 
