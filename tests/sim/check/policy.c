@@ -341,7 +341,7 @@ bool policy_may_write_all(const struct policy *policy, uint64_t identity)
 /* Commands by what they need. The first three lists say so of the fields key, keys, pairs, range
  * and ranges. */
 static const char reading[] =
-    " sort bits_get bit_count bit_find bit_combine hll_count geo_get geo_search"
+    " sort bits_get bit_count bit_find bit_combine hll_count geo_get geo_search json_read"
     " stream_len stream_range stream_read stream_info stream_dump group_pending"
     " get strlen get_range get_many exists count range type copy ttl key_size key_random"
     " key_history digest counter_get hash_get hash_get_all hash_exists hash_len hash_scan "
@@ -356,7 +356,7 @@ static const char writing[] =
     " hash_expire list_push list_set list_insert list_remove list_trim set_add set_remove zset_add"
     " zset_remove zset_remove_range limiter_acquire restore ";
 static const char both[] =
-    " bits hll_merge"
+    " bits hll_merge json_edit"
     " group_read group_claim"
     " getset getdel rename counter_add decimal_add hash_add list_pop list_move set_pop zset_pop ";
 static const char logged_in[] = " config_list config_get status subscribers member_list "

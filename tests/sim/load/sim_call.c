@@ -89,6 +89,9 @@ static void on_end(void *arg, const struct kv_session_answer *answer)
         call->revision > sim->known_revision ? call->revision : sim->known_revision;
     client->n_pending--;
     note_lease(sim, answer->reply);
+    if (answer->reply) {
+        sim_json_check(sim, answer->reply);
+    }
     if (sim->profile.locks_percent > 0) {
         sim_locks_ended(client, call, answer->reply);
     }

@@ -41,6 +41,7 @@ static const char *const computing[] = {
     "see(redis.pcall('LRANGE', key('l'), 0, 3))",
     "see(redis.pcall('ZRANGE', key('z'), 0, 3, 'WITHSCORES'))",
     "redis.setresp(3) see(redis.pcall('SMEMBERS', key('s')))",
+    "see(redis.pcall('JSON.RESP', key('t'), '$'))",
     "see(redis.pcall('NOSUCH'))",
 };
 
@@ -55,6 +56,8 @@ static const char *const writing[] = {
     "see(redis.call('INCRBY', key('c'), n))",
     "redis.call('HSET', key('h'), 'e' .. n, x)",
     "for i = 1, n do redis.pcall('RPUSH', key('l'), x + i) end",
+    "see(redis.pcall('JSON.NUMMULTBY', key('t'), '$', n / 7))",
+    "see(redis.pcall('JSON.MERGE', key('t'), '$', cjson.encode({a = {n, x}, b = x})))",
     "see(redis.pcall('LPOP', key('l')))",
     "redis.call('SADD', key('s'), 'e' .. x % 9, 'e' .. n)",
     "redis.call('ZADD', key('z'), x / 7, 'e' .. n)",

@@ -60,6 +60,8 @@ static const struct {
 } weights[] = {
     {KV__REQUEST__COMMAND_PUT, 3},
     {KV__REQUEST__COMMAND_GET, 2},
+    {KV__REQUEST__COMMAND_JSON_EDIT, 12},
+    {KV__REQUEST__COMMAND_JSON_READ, 6},
     {KV__REQUEST__COMMAND_DELETE, 2},
     {KV__REQUEST__COMMAND_RENAME, 3},
     {KV__REQUEST__COMMAND_COPY, 3},
@@ -612,6 +614,7 @@ static void command(struct typing *typing, Kv__Request *request, unsigned number
     request->command_case = (Kv__Request__CommandCase)number;
     *(void **)((uint8_t *)request + field->offset) = filled(typing, field);
     sim_bits_settle(typing->sim, typing->arena, request);
+    sim_json_settle(typing->sim, typing->arena, request);
     if (typing->type == 'e' && !chance(typing, 5)) {
         sim_streams_settle(typing->sim, typing->arena, request);
     }

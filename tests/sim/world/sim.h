@@ -662,6 +662,12 @@ void sim_types_draft_write(
  * restore (sim_bits.c). */
 void sim_bits_settle(struct sim *sim, struct kv_arena *arena, Kv__Request *request);
 
+/* sim_json.c */
+/* Gives a command on a document its key, paths and values. Leaves other commands alone. */
+void sim_json_settle(struct sim *sim, struct kv_arena *arena, Kv__Request *request);
+/* Fails the run if the reply shows a document with only a part of an edit. */
+void sim_json_check(struct sim *sim, const Kv__Reply *reply);
+
 /* sim_scripts.c */
 /* Gives a command of scripts its texts and names, in the arena. Leaves other commands alone. */
 void sim_scripts_draft(struct sim *sim, struct kv_arena *arena, Kv__Request *request);
