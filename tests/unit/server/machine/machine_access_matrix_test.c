@@ -57,6 +57,8 @@ static struct row row_of_keys(unsigned command)
         CASE(SET_RANGE, W "value: 'v'");
         CASE(GET_MANY, "keys: 'r' keys: 'r'");
         CASE(PUT_MANY, "pairs { key: 'w' } pairs { key: 'w' }");
+        CASE(JSON_READ, R "paths: '$'");
+        CASE(JSON_EDIT, B "path: '$' values: '1'", B "operation: 5 path: '$'");
         CASE(DELETE,
              "keys: 'w' keys: 'w' ranges " PREFIX("w") "ranges { start: 'w' }",
              "keys: 'b' ranges " PREFIX("b") "return_previous: 1");
@@ -481,6 +483,12 @@ static bool is_data(const char *path)
         "library_list.pattern",
         ".pairs",
         "restore.tail",
+        "json_read.paths",
+        "json_read.indent",
+        "json_read.newline",
+        "json_read.space",
+        "json_edit.path",
+        "json_edit.values",
         "txn.compressed",    /* it is refused */
         "subscribers.names", /* the answer is filtered: test_redis_one_address.py */
         "subscribers.prefix",
