@@ -269,18 +269,13 @@ static uint64_t next_limit(const struct page *page)
     return kv_min_u64(kv_min_u64(fitting, PIECE_KEYS_MAX), page->limit - page->n_scanned);
 }
 
-static bool has_keys(struct kv_dynamo_span span)
-{
-    return kv_slice_compare(span.start, span.end) < 0;
-}
-
 static void read_pieces(struct page *page, uint8_t *room)
 {
     struct kv_dynamo_work *work = &page->task->work;
     struct kv_dynamo_piece *piece = &page->piece;
     const struct kv_arena mark = work->arena;
 
-    while (is_open(page) && has_keys(piece->span)) {
+    while (is_open(page) && !kv_dynamo_is_empty(piece->span)) {
         size_t n = 0;
 
         kv_arena_rewind(&work->arena, &mark);
@@ -420,7 +415,7 @@ struct kv_slice kv_dynamo_put_selection(struct kv_dynamo_task *task,
         if (n == 0 && selection->after.size > 0) {
             pass(&page, selection->after, room);
         }
-        if (has_keys(page.piece.span)) {
+        if (!kv_dynamo_is_empty(page.piece.span)) {
             read_span(&page, room);
         }
     }
@@ -429,7 +424,7 @@ struct kv_slice kv_dynamo_put_selection(struct kv_dynamo_task *task,
     /* Unlike a Query, a SELECT ends with the page that has its last possible key. */
     if (page.last && n == selection->n_spans) {
         pass(&page, page.last_key, room);
-        page.last = has_keys(page.piece.span) ? page.last : NULL;
+        page.last = !kv_dynamo_is_empty(page.piece.span) ? page.last : NULL;
     }
     write_last(&page);
     return page.last ? page.last_key : kv_slice_of(NULL, 0);
