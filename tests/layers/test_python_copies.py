@@ -20,6 +20,8 @@ NOT_FOR_PROGRAMS = {
     "subscribers_set": "nodes alone send it",
     "subscribers": "it counts only clients of Redis",
     "database_swap": "only clients of Redis know databases",
+    "json_read": "only clients of Redis know JSON paths",
+    "json_edit": "only clients of Redis know JSON paths",
     "member_add": "kvd --join sends it, with the nonce of its directory",
     "backup": "kvctl snapshot",
     "backup_resume": "kvctl snapshot",

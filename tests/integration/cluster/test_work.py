@@ -133,6 +133,7 @@ class Rig:
         "zeros": f"setbit zeros {PAGED_BITS} 0",
         "pages": "bitop not pages zeros",
         "text": "set text " + "ab" * 1500,
+        "json": "json.set json $ [" + '{"n":1,"s":"","a":[true]},' * (ELEMENTS // 5) + "0]",
         "hll": "pfadd hll <#>",
         "hash": "hset hash <m#,#>",
         "list": "rpush list <m#>",

@@ -153,7 +153,7 @@ def test_a_payload_that_kvd_cannot_hold_changes_nothing(small_values, kvd):
     megabyte = rdb.repeated(b"x", 4000)
     kvd.call("SET", "k", "before")
     for value, error in (
-        (b"\7" + rdb.MODULE_DATA, b"ReJSON-RL"),
+        (b"\7" + rdb.MODULE_DATA, b"vectorset"),
         (b"\x63", b"type 99"),
         (b"\2\2\1a" + rdb.repeated(b"x", 8000), b"a member has 2112001 bytes"),
         (b"\x12\1\2" + rdb.repeated(b"x", 1), b"Bad data format"),
@@ -255,7 +255,7 @@ def test_what_kvd_cannot_hold_is_named_and_the_rest_is_imported(small_values, kv
     values = {
         b"k" * 32777: b"\0\0",
         b"": b"\0\0",
-        b"json": b"\7" + rdb.MODULE_DATA,
+        b"module": b"\7" + rdb.MODULE_DATA,
         b"huge": b"\0" + rdb.repeated(b"x", 40_000),
         b"over the limit": b"\0" + rdb.repeated(b"x", 8000),
         b"half": late_member + rdb.repeated(b"x", 8000),
@@ -275,8 +275,8 @@ def test_what_kvd_cannot_hold_is_named_and_the_rest_is_imported(small_values, kv
     assert output == "9 keys: 2 created, 0 changed, 0 deleted, 1 expired, 7 refused\n"
     for name in (
         'kkk"...',
-        '"json"',
-        '"ReJSON-RL"',
+        '"module"',
+        '"vectorset"',
         '"huge"',
         '"over the limit"',
         '"half"',

@@ -202,7 +202,7 @@ SCRIPT = """
     root ACL SETUSER n | root ACL GETUSER n | root ACL GETUSER x | root ACL DELUSER n x u
     root ACL SETUSER n allkeys &c* allcommands | root ACL GETUSER n | root ACL DELUSER default
     root ACL SETUSER n resetkeys ~a* %R~b %W~c* resetkeys %R~* | root ACL GETUSER n
-    root ACL CAT | root ACL CAT x | root ACL CAT a b | root ACL GENPASS 0 | root ACL GENPASS 1 2
+    root ACL CAT x | root ACL CAT a b | root ACL GENPASS 0 | root ACL GENPASS 1 2
     root ACL LOG x | root ACL LOG 1 2 | root ACL LOG RESET | root ACL LOG"""
 
 
@@ -234,7 +234,9 @@ def test_a_stranger_sends_only_small_commands(node, reference, start):
 def test_categories_are_those_of_redis(root, reference):
     theirs = log_in(reference, "root")
     both = {name.encode() for name, _ in rows(root)} & set(decode(say(theirs, "COMMAND LIST")))
-    for category in decode(say(root, "ACL CAT")):
+    categories = decode(say(theirs, "ACL CAT"))
+    assert decode(say(root, "ACL CAT")) == [*categories, b"json"]
+    for category in categories:
         ours, others = (set(decode(c.call("ACL", "CAT", category))) & both for c in (root, theirs))
         # In redis 7.0 and in kvd, these two are not in @blocking.
         assert ours == others - ({b"wait", b"waitaof"} if category == b"blocking" else set()), \

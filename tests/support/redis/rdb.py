@@ -1,6 +1,9 @@
 """Values as redis 5 and 6, valkey and modules write them, and the installed redis does not."""
 
+import base64
 import struct
+
+JSON_MARK = 0x6A3D91C000000000  # the flags that a document has in kvd
 
 
 def crc64(data: bytes) -> int:
@@ -36,6 +39,15 @@ def repeated(byte: bytes, runs: int) -> bytes:
     """A string in LZF: the byte, and 264 more for each run."""
     stored = b"\0" + byte + b"\xe0\xff\0" * runs
     return b"\xc3" + length(len(stored)) + length(1 + 264 * runs) + stored
+
+
+def module_id(name: str, encoding: int) -> bytes:
+    letters = base64.urlsafe_b64decode(name + "AAA")[:8]
+    return length(int.from_bytes(letters, "big") | encoding)
+
+
+def document(text: bytes, encoding: int = 3) -> bytes:
+    return b"\7" + module_id("ReJSON-RL", encoding) + b"\5" + string(text) + b"\0"
 
 
 def record(key: bytes, value: bytes) -> bytes:
@@ -127,9 +139,9 @@ OLD_VALUES = {
     + b"\xff",
     b"stream 1": STREAM_1,
 }
-# Of the type ReJSON-RL: a string, a number and a double.
+# A string, a number and a double.
 MODULE_DATA = (
-    length(0x45E25238DF912C03) + b"\5" + string(b"{}") + b"\2\7" + b"\4" + bytes(8) + b"\0"
+    module_id("vectorset", 0) + b"\5" + string(b"{}") + b"\2\7" + b"\4" + bytes(8) + b"\0"
 )
 # What a module keeps with a key: one class, with a number.
 KEY_METADATA = b"\xf3\1" + b"\1abc" + b"\2\7\0"

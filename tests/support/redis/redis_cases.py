@@ -119,6 +119,7 @@ decrby KEY 1
 del <k#>
 del @zset
 !discard
+dump @json
 dump @zset
 dump @stream
 echo BIG
@@ -202,6 +203,32 @@ incrby KEY 1
 incrbyfloat new 1e4000
 info everything
 info <s#>
+json.arrappend @json $ <#>
+json.arrindex @json $ 0
+json.arrinsert @json $ 0 <#>
+json.arrlen @json $..*
+json.arrpop @json $..a
+json.arrtrim @json $..a 1 1
+json.clear @json $..*
+!json.debug x
+json.debug memory @json $..*
+json.del @json $..n
+json.forget @json $[?(@.n>0)]
+json.get @json <$[#]>
+json.get @json $..*
+json.merge @json $[*] {"n":null}
+json.mget <@json> $..n
+json.mset <@json,$[#].n,#>
+json.numincrby @json $..n 1e-300
+json.nummultby @json $..n 0.1
+json.objkeys @json $..*
+json.objlen @json $..*
+json.resp @json
+json.set @json $..n 1
+json.strappend @json $..s "x"
+json.strlen @json $..s
+json.toggle @json $..a[0]
+json.type @json $..*
 keys SLOW
 keys *
 lastsave

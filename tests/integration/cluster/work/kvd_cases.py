@@ -73,6 +73,8 @@ def kvd(n: int) -> list[Case]:
         ("range", {"range": some, "order_by": "ORDER_VALUE"}),
         ("range", {"range": some, "stream": True, "credit": 1 << 40}),
         ("rename", {"key": b"zset", "to": b"new"}),
+        ("json_read", {"key": b"json", "paths": [b"$..*"] * n}),
+        ("json_edit", {"key": b"json", "path": b"$..n", "values": [b"2"]}),
         ("database_swap", {"second": 1}),
         ("copy", {"key": b"zset", "to": b"new"}),
         ("expire", {"key": b"zset", "until_ms": 1}),
