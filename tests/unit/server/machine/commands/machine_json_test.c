@@ -7,6 +7,8 @@
 #include "server/machine/types/string.h"
 #include "tests/support/c/machine/access_rig.h"
 
+#include <stdlib.h>
+
 #define ASK(expected, ...) EXPECT(&rig, NOBODY, expected, __VA_ARGS__)
 #define MACHINE (rig.rig.machine)
 #define R(name) "json_read", KV__JSON_READ__OPERATION__##name
@@ -223,6 +225,17 @@ static void limits_are_named(void **state)
     assert_string_equal(rig.reply->hint->limit, "value-limit");
 }
 
+static void white_space_cannot_multiply_a_document(void **state)
+{
+    Kv__Request *request = request_of("json_read { key: 'd' paths: '$' }");
+
+    (void)state;
+    put("[[[1]]]");
+    request->json_read->indent = (ProtobufCBinaryData){6 * KV_MIB, calloc(6, KV_MIB)};
+    assert_int_equal(send_as(&rig, NOBODY, request), KV__CODE__TOO_LARGE);
+    assert_non_null(strstr(rig.reply->hint->json_error, "the result is too large"));
+}
+
 /* A node ends when its arena is full. A block of just over half a chunk takes a whole one. */
 static void the_highest_allowance_fits_the_arena(void **state)
 {
@@ -392,6 +405,7 @@ int main(void)
         TEST(the_root_creates_and_deletes_the_key),
         TEST(bad_commands_change_nothing),
         TEST(limits_are_named),
+        TEST(white_space_cannot_multiply_a_document),
         TEST(an_edit_at_the_work_limit_is_whole_or_absent),
         TEST(a_repeated_write_gets_the_first_answer),
         TEST(small_edits_add_only_their_pages_to_history),

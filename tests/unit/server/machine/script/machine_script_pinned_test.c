@@ -13,7 +13,7 @@ static const struct digests {
 } versions[] = {
     {10, 0xf2e9ed51e69a1604, 0x298e40629cd07a1f, 0xe78af2157d442644},
     {11, 0x98a0bae6f0f48215, 0xd9bee7d151903e82, 0x6af9ffbc3f5225c0},
-    {12, 0x98a0bae6f0f48215, 0x44d0a88107c8159b, 0x6be0e83150bdef43},
+    {12, 0x98a0bae6f0f48215, 0x4eb813ed30f1396b, 0x6be0e83150bdef43},
 };
 static const struct digests *pinned;
 
@@ -231,6 +231,39 @@ static void count_subscribers(struct pinning *pinning)
     assert_true(run(pinning, RUN_ALL "return run('%s')", calls_since_12));
 }
 
+/* P stands for a path. */
+static const char json_calls[] =
+    "json.get j P; json.mget j n P; json.type j P; json.resp j P; json.debug memory j P; "
+    "json.strlen j P; json.objlen j P; json.objkeys j P; json.arrlen j P; json.arrindex j P 1; "
+    "json.toggle j P; json.numincrby j P 0.1; json.nummultby j P 3; json.strappend j P \"t\"; "
+    "json.arrappend j P 2; json.arrinsert j P 0 3; json.arrpop j P; json.arrtrim j P 0 1; "
+    "json.clear j P; json.merge j P {}; json.mset j P 1; json.set j P 2 xx; json.del j P; "
+    "json.forget j P";
+
+static void call_json(struct pinning *pinning)
+{
+    static const char *const paths[] = {"$..*", ".", ".a", "a[0]", "b.c", "$["};
+    static const char *const writes[] = {
+        "json.set j $ {\"a\":[1,0.2,\"s\",true,null,{}]}", "set j text", "sadd j m", "ping"};
+
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
+        for (size_t k = 0; k < 2 * (sizeof writes / sizeof writes[0]); k++) {
+            assert_true(run(pinning, RUN_ALL "return run('flushall; %s')", writes[k / 2]));
+            assert_true(run(pinning,
+                            RUN_ALL "redis.setresp(%zu) return run(('%s'):gsub('P', '%s'))",
+                            2 + k % 2,
+                            json_calls,
+                            paths[i]));
+        }
+    }
+}
+
+static bool is_json_call(const struct kv_redis_command *command)
+{
+    return command->since == 12 &&
+           (strstr(json_calls, command->name) || strcmp(command->name, "json.debug|memory") == 0);
+}
+
 static void calls_never_change(void **state)
 {
     struct pinning *pinning = *state;
@@ -252,6 +285,7 @@ static void calls_never_change(void **state)
     for (size_t row = 0; (command = kv_redis_command_at(row)); row++) {
         if (kv_redis_rows_have(callable, command) && !is_called(command->name) &&
             strcmp(command->name, "swapdb") != 0 && command->called_since != 12 &&
+            !is_json_call(command) &&
             !(command->since == 11 && strstr(calls_since_11, command->name))) {
             fail_msg("scripts can call %s: this needs a new machine version, and a call here",
                      command->name);
@@ -259,8 +293,12 @@ static void calls_never_change(void **state)
     }
     if (pinned->version >= 12) {
         count_subscribers(pinning);
+        call_json(pinning);
     }
     expect_digest(pinning, pinned->calls);
+    assert_true(run(pinning,
+                    "assert((redis.pcall('json.del', 'n') == 0) == %s)",
+                    pinned->version >= 12 ? "true" : "false"));
     assert_true(run(pinning,
                     "assert((type(redis.pcall('pubsub', 'numpat')) == 'number') == %s)",
                     pinned->version >= 12 ? "true" : "false"));
