@@ -373,7 +373,7 @@ static void
 add_modules(struct kv_redis_call *call, const struct kv_redis_facts *facts, struct text *text)
 {
     (void)facts;
-    if (!call->client->lacks_json) {
+    if (kv_redis_names_json_module(call->client)) {
         add(text,
             "module:name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]\r\n",
             KV_REDIS_JSON_MODULE,

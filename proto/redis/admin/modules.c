@@ -36,10 +36,11 @@ const char *kv_redis_lacking_feature(struct kv_slice command)
 /* Also the last element of HELLO. */
 void kv_redis_translate_modules(struct kv_redis_call *call)
 {
+    const bool is_named = kv_redis_names_json_module(call->client);
     struct kv_redis_out *out = call->out;
 
-    kv_redis_write_array(out, !call->client->lacks_json);
-    if (call->client->lacks_json) {
+    kv_redis_write_array(out, is_named);
+    if (!is_named) {
         return;
     }
     kv_redis_write_map(out, 4);

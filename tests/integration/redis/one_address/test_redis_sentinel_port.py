@@ -59,6 +59,7 @@ def test_each_node_is_a_sentinel_that_names_the_leader(cluster, connect, protoco
     for node in cluster.nodes.values():
         client = connect(node, "sentinel")
         assert b"mode\r\n$8\r\nsentinel\r\n" in client.call("HELLO", protocol)
+        assert b"ReJSON" not in client.call("HELLO") + client.call("INFO")
         answers = shake_hands(client, AT_SENTINEL)
         assert not refused(answers)
         assert b"redis_mode:sentinel" in answers["INFO server"].split()
