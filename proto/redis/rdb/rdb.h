@@ -42,8 +42,7 @@ struct kv_rdb_sink {
     /* A string above KV_VALUE_BYTES_MAX is accepted. It is one piece, which borrows its bytes for
      * the call of `take`. */
     bool takes_long_strings;
-    /* A JSON document is a string with `is_json`. Else it is refused, as other modules' types are.
-     */
+    /* A payload may have a JSON document, as each file may. It becomes a string with `is_json`. */
     bool takes_documents;
 };
 

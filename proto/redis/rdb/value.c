@@ -441,8 +441,7 @@ static void get_module(struct kv_rdb_builder *builder)
 {
     struct kv_rdb_reader *reader = builder->reader;
     const uint64_t id = kv_rdb_get_length(reader);
-    const bool is_json =
-        kv_rdb_is_json_id(id) && (!builder->sink || builder->sink->takes_documents);
+    const bool is_json = kv_rdb_is_json_id(id) && (reader->file || builder->sink->takes_documents);
     char name[KV_RDB_MODULE_NAME_BYTES];
 
     if (is_json && id == KV_RDB_JSON_TEXT_ID) {
