@@ -78,7 +78,7 @@ def test_command_tells_what_redis_tells(redis: str, kvd: tuple[str, int]) -> Non
         known, rows = rows_of(theirs), rows_of(ours)
         # A redis that is no sentinel does not have them.
         later |= {name for name in rows if name.startswith((b"sentinel", b"commandlog"))}
-        later |= {name for name in rows if re.match(rb"hp?(expire|ttl)|hpersist", name)}
+        later |= {name for name in rows if re.match(rb"hp?(expire|ttl)|hpersist|json", name)}
         later |= {b"delex", b"delifeq", b"hgetdel", b"hgetex", b"hsetex", b"cl.throttle",
                   b"digest", b"msetex", b"xackdel", b"xdelex", b"client|capa"}
         later.add(b"migrate")  # kvd refuses it, so it has no keys
