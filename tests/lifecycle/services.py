@@ -4,6 +4,7 @@ To add a client, write its program, choose or derive its class, and name it in c
 """
 
 import contextlib
+import json
 import os
 import pathlib
 import subprocess
@@ -22,7 +23,7 @@ PROGRAMS = pathlib.Path(__file__).parent / "clients"
 APP = "app/"
 CONFIG = APP + "config/"
 SETTING = CONFIG + "setting"
-WITH_STREAMS = released.Release("0.12.0", commit=None, machine_version=12)
+WITH_STREAMS = WITH_JSON = released.Release("0.12.0", commit=None, machine_version=12)
 
 
 class Service:
@@ -165,6 +166,15 @@ class SpreadWriter(Writer):
     is_spread = True
 
 
+class DocumentWriter(Writer):
+    def prepare(self):
+        self.life.client.put(self.name, '{"items": []}')
+
+    def stored(self):
+        [entry] = self.life.client.range(kvd.prefix(self.name))
+        return json.loads(entry.value)["items"]
+
+
 class Cache(Writer):
     is_cache = True
 
@@ -240,6 +250,7 @@ def all_services(life, node_package):
     yield from common_services(life, node_package)
     yield of_api(life, Queue, "redis-queue", released.TENTH)
     yield of_api(life, Cache, "redis-cache", released.TENTH)
+    yield of_api(life, DocumentWriter, "redis-json", WITH_JSON)
 
 
 def sharded_services(life, node_package):

@@ -99,6 +99,11 @@ def redis_cache(prefix):
     write_to_redis(write)
 
 
+def redis_json(key):
+    redis = connect_redis()
+    write_to_redis(lambda number: redis.execute_command("JSON.ARRAPPEND", key, "$.items", number))
+
+
 def redis_queue(prefix):
     """A producer and a worker. A job is in one of three lists at any time."""
     from redis import RedisError
@@ -166,6 +171,6 @@ def dynamodb_consumer(table):
 
 
 ROLES = {"etcd-writer": etcd_writer, "etcd-watch": etcd_watch, "redis-cache": redis_cache,
-         "redis-queue": redis_queue, "redis-cluster": redis_cluster,
+         "redis-queue": redis_queue, "redis-cluster": redis_cluster, "redis-json": redis_json,
          "dynamodb-writer": dynamodb_writer, "dynamodb-consumer": dynamodb_consumer}
 ROLES[sys.argv[1]](sys.argv[2])
