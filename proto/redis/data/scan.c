@@ -110,7 +110,7 @@ static bool is_wanted(const struct kv_redis_call *call,
 {
     const struct kv_redis_filter *filter = call->memo;
     const bool is_json = kv->type == KV__TYPE__TYPE_STRING && kv->flags == KV_JSON_MARK &&
-                         !call->client->lacks_json && !kv_redis_is_before(call, KV_JSON_VERSION);
+                         !kv_redis_is_before(call, KV_JSON_VERSION);
     const char *type = filter->has_type ? kv_redis_type_name(kv->type, is_json) : NULL;
 
     kv_fiber_step();
