@@ -72,6 +72,14 @@ KV_JSON_CLASS(digits, (c > '0' - 1) & ~(c > '9'))
 KV_JSON_CLASS(zeros, c == '0')
 KV_JSON_CLASS(points, c == '.')
 KV_JSON_CLASS(minuses, c == '-')
+/* Of UTF-8: */
+KV_JSON_CLASS(continuations, c < (int8_t)0xc0)
+KV_JSON_CLASS(low_continuations, c < (int8_t)0xa0)
+KV_JSON_CLASS(leads, (c < 0) & (c > (int8_t)0xc1))
+KV_JSON_CLASS(long_leads, (c < 0) & (c > (int8_t)0xdf))
+KV_JSON_CLASS(longest_leads, (c < 0) & (c > (int8_t)0xef))
+KV_JSON_CLASS(e0, c == (int8_t)0xe0)
+KV_JSON_CLASS(ed, c == (int8_t)0xed)
 #undef KV_JSON_CLASS
 
 /* Returns the mask of the strings, each with its opening quote and without the closing one. */

@@ -17,7 +17,8 @@ enum {
     FIRST_NAMES = 128,
     BUCKETS_PER_NAME = 8,
     NAME_STEPS = 4,
-    BLOCK_READ_BYTES = KV_JSON_BLOCK_BYTES + 8, /* a word may begin at a block's end */
+    SPECIAL_BLOCK_STEPS = 16,
+    BLOCK_READ_BYTES = KV_JSON_BLOCK_BYTES + 8, /* a word or escape may begin at a block's end */
 };
 
 /* An open array or object. */
@@ -194,18 +195,58 @@ static inline uint8_t byte_at(struct kv_slice text, size_t at)
 /* Returns the size of an escape or of a character that is not ASCII; 0: it is not compact. */
 static size_t special_size(struct kv_slice rest)
 {
+    static const bool is_short[256] = {
+        ['"'] = 1, ['\\'] = 1, ['b'] = 1, ['f'] = 1, ['n'] = 1, ['r'] = 1, ['t'] = 1};
     const uint8_t letter = byte_at(rest, 1), high = byte_at(rest, 4), low = byte_at(rest, 5);
 
     if (byte_at(rest, 0) != '\\') {
         return byte_at(rest, 0) >= 0x80 ? kv_utf8_length(rest.data, rest.size) : 0;
     }
     if (letter != 'u') {
-        return letter != 0 && strchr("\"\\bfnrt", letter) ? 2 : 0;
+        return is_short[letter] ? 2 : 0;
     }
     if (low == 0 || memcmp(rest.data, "\\u00", 4) != 0 || (high != '0' && high != '1')) {
         return 0;
     }
     return strchr(high == '0' ? "01234567bef" : "0123456789abcdef", low) ? 6 : 0;
+}
+
+/* The escapes and the UTF-8 of a block that begins with a character. */
+struct characters {
+    uint64_t inner; /* bytes that continue a character, or follow the backslash of an escape */
+    uint64_t faults;
+};
+
+static KV_FLAT struct characters find_characters(const uint8_t *block, uint64_t specials)
+{
+    const uint64_t backslashes = kv_json_backslashes(block);
+    uint64_t singles = backslashes; /* are checked one by one */
+    struct characters found = {0};
+
+    if (specials != backslashes) {
+        const uint64_t leads = kv_json_leads(block), long_leads = kv_json_long_leads(block);
+        uint64_t due = leads << 1 | long_leads << 2;
+
+        if (long_leads != 0) {
+            const uint64_t low = kv_json_low_continuations(block);
+            const uint64_t longest_leads = kv_json_longest_leads(block);
+
+            /* Overlong forms, and surrogates. */
+            found.faults = (kv_json_e0(block) << 1 & low) | (kv_json_ed(block) << 1 & ~low);
+            due |= longest_leads << 3;
+            singles |= longest_leads;
+        }
+        found.inner = kv_json_continuations(block);
+        found.faults |= (due ^ found.inner) | (specials & ~(backslashes | leads | found.inner));
+    }
+    for (; singles != 0; singles &= (singles - 1) & ~found.inner) {
+        const size_t i = kv_json_lowest(singles);
+        const struct kv_slice rest = {block + i, BLOCK_READ_BYTES - KV_JSON_BLOCK_BYTES};
+
+        found.faults |= (uint64_t)(special_size(rest) == 0) << i;
+        found.inner |= UINT64_C(2) << i;
+    }
+    return found;
 }
 
 /* The functions pass_*() return the offset after what begins at `at`; 0: it is not compact. */
@@ -214,14 +255,23 @@ static KV_APART size_t pass_special_string(const struct kv_json *json, size_t at
 {
     const struct kv_slice text = json->text;
 
-    while (byte_at(text, at) != '"') {
+    while (text.size - at >= BLOCK_READ_BYTES && kv_json_spend(json->work, SPECIAL_BLOCK_STEPS)) {
+        const uint8_t *block = text.data + at;
+        const struct characters found = find_characters(block, kv_json_specials(block));
+        const uint64_t quotes = kv_json_quotes(block) & ~found.inner & kv_json_below(found.faults);
+
+        if ((quotes | found.faults) != 0) {
+            return quotes != 0 ? at + kv_json_lowest(quotes) + 1 : 0;
+        }
+        at += kv_json_highest(~found.inner);
+    }
+    while (byte_at(text, at = kv_json_skip_plain(text, at)) != '"') {
         const size_t size = special_size(kv_slice_after(text, at));
 
         if (size == 0 || !kv_json_spend(json->work, 1)) {
             return 0;
         }
         at += size;
-        at = byte_at(text, at) >= 0x80 ? at : kv_json_skip_plain(text, at);
     }
     return at + 1;
 }
@@ -342,8 +392,11 @@ static inline uint64_t find_other_scalars(const uint8_t *block, uint64_t scalars
  * cannot follow the one before it. */
 static inline struct tokens find_tokens(const uint8_t *block)
 {
-    const uint64_t quotes = kv_json_quotes(block), strings = kv_json_strings(quotes);
-    const uint64_t plain = ~(strings | quotes) & kv_json_below(kv_json_specials(block));
+    const uint64_t specials = kv_json_specials(block);
+    const struct characters found =
+        specials != 0 ? find_characters(block, specials) : (struct characters){0};
+    const uint64_t quotes = kv_json_quotes(block) & ~found.inner, strings = kv_json_strings(quotes);
+    const uint64_t plain = ~(strings | quotes) & kv_json_below(found.faults);
     struct tokens tokens = {.strings = strings, .commas = kv_json_commas(block) & plain};
     uint64_t scalars, starts, due, faults;
 

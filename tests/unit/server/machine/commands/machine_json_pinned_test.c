@@ -6,7 +6,7 @@
 #include "tests/support/c/rnd.h"
 
 #define RESULTS_HASH UINT64_C(0x9234b0d76bfd0cdc) /* replies and states */
-#define COUNTS_HASH UINT64_C(0x3326c2de57719f8a)  /* work and memory */
+#define COUNTS_HASH UINT64_C(0xe1a20e7a7c5ff176)  /* work and memory */
 
 #define EDIT(name) KV__JSON_EDIT__OPERATION__##name
 #define ONE_OF(list) (list)[rnd(sizeof(list) / sizeof(list)[0])]
