@@ -12,7 +12,8 @@ pytestmark = pytest.mark.cluster(nodes=1, options=[WITH_REDIS])
 
 
 def output_of(page, node, cluster):
-    blocks = re.findall(r"^```sh\n(.*?)^```$", (ROOT / "docs/guide" / page).read_text(), re.M | re.S)
+    text = (ROOT / "docs" / "guide" / page).read_text()
+    blocks = re.findall(r"^```sh\n(.*?)^```$", text, re.M | re.S)
     commands = "".join(block for block in blocks if "JSON.SET" in block)
     return subprocess.check_output(
         ["bash", "-ec", commands.replace("4703", str(node.ports["redis"]))], text=True, timeout=60,

@@ -61,6 +61,24 @@ static int read_text(struct kv_json_command *command, struct kv_slice *ret_text)
     return kv_string_text(command->machine, &command->string, command->answer, ret_text);
 }
 
+void kv_json_note_written(struct kv_machine *machine)
+{
+    machine->json_written_bytes = machine->store.written_bytes;
+    machine->json_sequence = kv_history_end_sequence(&machine->store.history);
+}
+
+/* Tells whether the command's last change was an edit of this document. Taking that back lowers the
+ * sequence, and any other version raises the written bytes. */
+static bool was_just_written(const struct kv_machine *machine, const struct kv_record *record)
+{
+    const struct kv_machine_history *history = &machine->store.history;
+
+    return machine->json_sequence > 0 &&
+           machine->json_sequence == kv_history_end_sequence(history) &&
+           machine->json_written_bytes == machine->store.written_bytes &&
+           kv_record_has_same_key(kv_history_at(history, machine->json_sequence - 1), record);
+}
+
 bool kv_json_load(struct kv_json_command *command, ProtobufCBinaryData key, bool may_be_absent)
 {
     struct kv_json_work *work = &command->work;
@@ -78,7 +96,11 @@ bool kv_json_load(struct kv_json_command *command, ProtobufCBinaryData key, bool
         return false;
     }
     work->status = read_text(command, &text);
-    if (!kv_json_open(work, text, &command->json) && work->status == KV_INVALID) {
+    if (was_just_written(command->machine, command->string.record)) {
+        command->json.text = text;
+        work->input_bytes += text.size;
+        kv_json_spend(work, text.size / COPIED_BYTES_PER_STEP);
+    } else if (!kv_json_open(work, text, &command->json) && work->status == KV_INVALID) {
         work->status = KV_WRONG_TYPE;
     }
     command->was_compact = command->json.text.data == text.data;

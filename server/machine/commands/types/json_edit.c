@@ -339,14 +339,15 @@ static void write_change(struct editor *editor, const struct kv_json_change *cha
     }
     kv_json_apply(change, from, to, bytes);
     life.flags = life.flags != 0 ? life.flags : KV_JSON_MARK;
-    if (!is_paged) {
+    if (is_paged) {
+        kv_string_begin(&edit, &writer);
+        writer.pages.life.flags = life.flags;
+        kv_string_write(&writer, from, kv_slice_of(bytes, to - from));
+        kv_string_commit(&writer);
+    } else {
         kv_put_string(command->machine, key, kv_slice_of(bytes, to), &life);
-        return;
     }
-    kv_string_begin(&edit, &writer);
-    writer.pages.life.flags = life.flags;
-    kv_string_write(&writer, from, kv_slice_of(bytes, to - from));
-    kv_string_commit(&writer);
+    kv_json_note_written(command->machine);
 }
 
 static void commit(struct editor *editor)

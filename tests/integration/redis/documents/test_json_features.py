@@ -16,6 +16,7 @@ pytestmark = pytest.mark.cluster(nodes=1, options=[WITH_REDIS])
 @pytest.fixture
 def client(node):
     with node.redis() as client:
+        say(client, "DEL doc")
         assert say(client, 'JSON.SET doc $ {"n":1,"a":[],"s":"","b":true}') == OK
         yield client
 
@@ -79,6 +80,22 @@ def test_each_change_has_one_keyspace_event(node, client):
             say(client, "json.toggle doc $.n")  # changes nothing
             say(client, f"json.{line}")
             assert decode(listener.read())[2].decode() == f"json.{line.split()[0]}"
+
+
+@pytest.mark.parametrize("lines", [
+    ["JSON.SET doc $.n 2", "SETRANGE doc 0 ["],
+    ["SET doc [[", "JSON.SET other $ 1"],
+    ["JSON.MSET doc $.n 2 doc $ [", "SET doc [["],
+])
+def test_a_transaction_checks_each_text_that_it_has_not_just_edited(client, lines):
+    assert transact(client, *lines, "JSON.GET doc $..a")[-1].startswith(b"WRONGTYPE")
+
+
+def test_a_script_edits_a_document_of_100_kb_2000_times(client):
+    assert client.call("JSON.SET", "doc", "$.a", str([12345] * 17000)) == OK
+    loop = "for i = 1, 2000 do redis.call('JSON.NUMINCRBY', 'doc', '$.n', 1) end"
+    assert client.call("EVAL", loop, 0) == b"$-1\r\n"
+    assert decode(say(client, "JSON.GET doc n")) == b"2001"
 
 
 def test_a_quota_stops_growth_and_allows_deletion(node, client):

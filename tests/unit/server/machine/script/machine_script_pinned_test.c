@@ -13,7 +13,7 @@ static const struct digests {
 } versions[] = {
     {10, 0xf2e9ed51e69a1604, 0x298e40629cd07a1f, 0xe78af2157d442644},
     {11, 0x98a0bae6f0f48215, 0xd9bee7d151903e82, 0x6af9ffbc3f5225c0},
-    {12, 0x98a0bae6f0f48215, 0x4eb813ed30f1396b, 0x6be0e83150bdef43},
+    {12, 0x98a0bae6f0f48215, 0x7617c328696f2bd4, 0x6be0e83150bdef43},
 };
 static const struct digests *pinned;
 
