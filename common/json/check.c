@@ -1,6 +1,7 @@
 /* Recognizes compact text, which each command does for its whole document. pass_item() knows the
  * whole grammar. pass_block() takes the usual items several times as fast, and leaves the others to
  * it. compact.c reads every text that fails here, and names its fault. */
+#include "common/fiber.h"
 #include "common/inline.h"
 #include "common/json/block.h"
 #include "common/json/members.h"
@@ -8,7 +9,7 @@
 #include "common/text/json_read.h"
 #include "common/text/text.h"
 
-#include <math.h>
+#include <stdlib.h>
 
 enum {
     COMPARED_NAMES_MAX = 24,   /* of an object; more are hashed */
@@ -17,9 +18,12 @@ enum {
     FIRST_NAMES = 128,
     BUCKETS_PER_NAME = 8,
     NAME_STEPS = 4,
+    SORTED_NAME_STEPS = 128,
     SPECIAL_BLOCK_STEPS = 16,
     BLOCK_READ_BYTES = KV_JSON_BLOCK_BYTES + 8, /* a word or escape may begin at a block's end */
 };
+
+#define HASH_FACTOR UINT32_C(0x9e3779b1)
 
 /* An open array or object. */
 struct level {
@@ -43,9 +47,10 @@ struct duplicate {
 struct checker {
     struct kv_json *json;
     struct kv_json_list names;  /* of the open objects */
-    struct kv_json_list counts; /* see count_hashes() */
-    struct kv_json_members members;
+    struct kv_json_list counts; /* see keep_shared() */
+    struct kv_json_list sorted; /* names as slices */
     struct kv_json_list duplicates;
+    bool takes_duplicates;
 };
 
 /* What changes with each token. Only inlined functions take it, so it stays in registers. */
@@ -88,51 +93,84 @@ static inline uint8_t *count_of(const struct kv_json_list *counts, uint64_t hash
     return (uint8_t *)counts->data + (hash * counts->size >> 32);
 }
 
-/* Hashes the names, and counts up to 2 for each bucket. Moves the names that share a bucket to the
- * front, and returns their number. Unlike a table, this has no branch that depends on a name. */
-static size_t count_hashes(struct checker *checker, struct name *names, size_t n)
+/* Counts the hashes of each bucket up to 2. Moves the names that share a bucket to the front, with
+ * other hashes, and returns their number. Unlike a table, this has no branch on a name. */
+static size_t keep_shared(struct checker *checker, struct name *names, size_t n)
 {
-    const struct kv_json json = *checker->json;
     struct kv_json_list counts;
     size_t n_shared = 0;
 
-    if (!kv_json_reserve(json.work, &checker->counts, n * BUCKETS_PER_NAME)) {
+    if (!kv_json_reserve(checker->json->work, &checker->counts, n * BUCKETS_PER_NAME)) {
         return 0;
     }
     counts = (struct kv_json_list){.data = checker->counts.data, .size = n * BUCKETS_PER_NAME};
     memset(counts.data, 0, counts.size);
-    for (size_t i = 0; i < n && kv_json_spend(json.work, NAME_STEPS); i++) {
-        names[i].hash = kv_json_name(json.text, names[i].at, names[i].end).hash;
-    }
     for (size_t i = 0; i < n; i++) {
         uint8_t *count = count_of(&counts, names[i].hash);
 
         *count = (uint8_t)(*count + (*count < 2));
     }
     for (size_t i = 0; i < n; i++) {
-        names[n_shared] = names[i];
-        n_shared += *count_of(&counts, names[i].hash) == 2;
+        const struct name name = names[i];
+
+        names[n_shared] = (struct name){.at = name.at, .hash = name.hash * HASH_FACTOR};
+        n_shared += *count_of(&counts, name.hash) == 2;
     }
     return n_shared;
 }
 
-static KV_APART void find_duplicates(struct checker *checker, struct name *names, size_t n)
+static int compare_names(const void *left, const void *right)
+{
+    const struct kv_slice *a = left, *b = right;
+    const int order = kv_slice_compare(*a, *b);
+
+    kv_fiber_step();
+    return order != 0 ? order : (a->data > b->data) - (a->data < b->data);
+}
+
+/* Names that were chosen for equal hashes cost a sort no more than others. */
+static void sort_names(struct checker *checker, const struct name *names, size_t n)
 {
     const struct kv_json *json = checker->json;
+    struct kv_slice *sorted;
 
-    n = count_hashes(checker, names, n);
-    kv_json_members_reset(&checker->members, n);
-    for (size_t i = 0; i < n && kv_json_spend(json->work, NAME_STEPS); i++) {
-        const struct kv_json_name name = {names[i].at, names[i].hash};
-        struct kv_json_name *slot = kv_json_members_slot(&checker->members, json, name);
+    if (!kv_json_reserve(json->work, &checker->sorted, n * sizeof *sorted) ||
+        !kv_json_spend(json->work, n * SORTED_NAME_STEPS)) {
+        return;
+    }
+    sorted = checker->sorted.data;
+    for (size_t i = 0; i < n; i++) {
+        sorted[i] = kv_json_span(json, names[i].at, kv_json_string_end(json, names[i].at));
+    }
+    qsort(sorted, n, sizeof *sorted, compare_names);
+    for (size_t first = 0, i = 1; i < n && kv_json_spend(json->work, NAME_STEPS); i++) {
+        const struct duplicate duplicate = {(uint32_t)(sorted[first].data - json->text.data),
+                                            (uint32_t)(sorted[i].data - json->text.data)};
 
-        if (slot->at == 0) {
-            *slot = name;
-        } else {
-            const struct duplicate duplicate = {slot->at, name.at};
-
+        if (!kv_slice_equal(sorted[first], sorted[i])) {
+            first = i;
+        } else if (checker->takes_duplicates) {
             kv_json_add(json->work, &checker->duplicates, &duplicate, sizeof duplicate);
+        } else {
+            kv_json_fail(json->work, KV_INVALID, "duplicate name");
         }
+    }
+}
+
+static KV_APART void find_duplicates(struct checker *checker, struct name *names, size_t n)
+{
+    const struct kv_json json = *checker->json;
+    size_t n_before;
+
+    for (size_t i = 0; i < n && kv_json_spend(json.work, NAME_STEPS); i++) {
+        names[i].hash = kv_json_name(json.text, names[i].at, names[i].end).hash;
+    }
+    do {
+        n_before = n;
+        n = keep_shared(checker, names, n);
+    } while (n > 0 && n <= n_before / 2);
+    if (n > 0) {
+        sort_names(checker, names, n);
     }
 }
 
@@ -149,7 +187,7 @@ static inline bool may_have_duplicates(const uint8_t *text, const struct name *n
 
     for (size_t i = 0; i < n && n <= COMPARED_NAMES_MAX; i++) {
         const uint32_t tag = tag_of(text, names[i]);
-        const uint64_t bit = UINT64_C(1) << (tag * UINT32_C(0x9e3779b1) >> 26);
+        const uint64_t bit = UINT64_C(1) << (tag * HASH_FACTOR >> 26);
 
         for (size_t k = 0; (seen & bit) != 0 && k < i; k++) {
             if (tag_of(text, names[k]) == tag) {
@@ -305,7 +343,7 @@ static inline size_t pass_number(const struct kv_json *json, struct kv_slice tex
         end = pass_digits(text, exponent);
     }
     if (end > exponent + 2 || end > at + FINITE_NUMBER_BYTES) {
-        return isinf(kv_json_number(json->work, kv_json_span(json, at, end)).real) ? 0 : end;
+        return kv_json_fits_double(kv_json_span(json, at, end)) ? end : 0;
     }
     return end;
 }
@@ -476,7 +514,7 @@ KV_FLAT bool kv_json_check(struct kv_json *json, struct kv_json_list *splices)
     struct checker checker = {.json = json,
 
                               .names = {first_names, 0, sizeof first_names},
-                              .members.json = json};
+                              .takes_duplicates = splices != NULL};
     struct state state = {
         .checker = &checker, .text = text, .levels = levels, .names = first_names};
     size_t at = 0;

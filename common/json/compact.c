@@ -2,10 +2,9 @@
 #include "common/json/splice.h"
 #include "common/text/json_read.h"
 
-#include <math.h>
 #include <string.h>
 
-enum { TOKEN_STEPS = 8, FINITE_NUMBER_BYTES = 200 };
+enum { TOKEN_STEPS = 8 };
 
 /* Each begins with the words of Redis. */
 static const char *const errors[] = {
@@ -93,16 +92,6 @@ add_token(struct compactor *compactor, const struct kv_json_token *token, struct
     }
 }
 
-static bool is_infinite(struct kv_json_work *work, struct kv_slice number)
-{
-    bool may_be = number.size > FINITE_NUMBER_BYTES;
-
-    for (size_t i = 1; !may_be && i + 3 < number.size; i++) {
-        may_be = (number.data[i] | 0x20) == 'e';
-    }
-    return may_be && isinf(kv_json_number(work, number).real);
-}
-
 /* Replaces the text by one that is compact but for duplicate names. */
 static bool compact(struct kv_json *json)
 {
@@ -122,7 +111,7 @@ static bool compact(struct kv_json *json)
         if (token.kind == KV_JSON_FAULT) {
             return refuse(work, &reader, errors[reader.fault]);
         }
-        if (token.kind == KV_JSON_NUMBER && is_infinite(work, token.text)) {
+        if (token.kind == KV_JSON_NUMBER && !kv_json_fits_double(token.text)) {
             reader.at = token.offset;
             return refuse(work, &reader, "number out of range");
         }

@@ -28,7 +28,8 @@ void kv_json_add_escaped(struct kv_json_work *work, struct kv_json_list *to, str
 /* --- check.c --- */
 
 /* Tells whether json->text is compact but for duplicate names, and sets json->depth. Adds the
- * splices (splice.h) that remove those names. */
+ * splices (splice.h) that remove those names. Without that list, a duplicate is KV_INVALID.
+ * For any text with n names, the time is linear but for one sort of at most n names. */
 bool kv_json_check(struct kv_json *json, struct kv_json_list *splices);
 
 /* --- walk.c --- */
@@ -85,6 +86,8 @@ struct kv_json_number {
 uint8_t kv_json_kind(const struct kv_json *json, size_t value);
 /* Returns the name that JSON.TYPE answers. */
 const char *kv_json_type_name(const struct kv_json *json, size_t value);
+/* Judges a number by its digits as they are written, because Valkey refuses even 0e999. */
+bool kv_json_fits_double(struct kv_slice number);
 struct kv_json_number kv_json_number(struct kv_json_work *work, struct kv_slice text);
 /* Returns the bytes of a string's content. */
 size_t kv_json_length(const struct kv_json *json, size_t value);

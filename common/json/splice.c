@@ -138,7 +138,6 @@ void kv_json_apply(const struct kv_json_change *change, size_t from, size_t to, 
     for (size_t i = 0; i < change->n; i++) {
         const struct kv_json_splice *splice = &change->splices[i];
 
-        kv_fiber_step();
         out = copy(out, change->before, from, splice->from - from);
         out = copy(out, comma, 0, splice->has_comma_before);
         out = copy(out, splice->bytes, 0, splice->bytes.size);

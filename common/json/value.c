@@ -5,6 +5,7 @@
 #include "common/text/json_read.h"
 #include "common/text/number.h"
 
+#include <float.h>
 #include <string.h>
 
 enum {
@@ -54,6 +55,40 @@ const char *kv_json_type_name(const struct kv_json *json, size_t value)
     default:
         return is_integer(kv_json_value(json, value)) ? "integer" : "number";
     }
+}
+
+/* Returns the exponent that follows the "e" at `at`, or 0 at the end. A huge one is cut. */
+static int64_t exponent_of(struct kv_slice number, size_t at)
+{
+    int64_t sign = 1, exponent = 0;
+
+    while (++at < number.size && exponent <= INT32_MAX) {
+        if (number.data[at] == '-') {
+            sign = -1;
+        } else if (number.data[at] != '+') {
+            exponent = 10 * exponent + (number.data[at] - '0');
+        }
+    }
+    return sign * exponent;
+}
+
+bool kv_json_fits_double(struct kv_slice number)
+{
+    const char *most = "17976931348623157";
+    int64_t power = -1; /* of the first digit */
+    bool is_fraction = false;
+    size_t at = number.data[0] == '-';
+    int order = 0;
+
+    for (; at < number.size && (number.data[at] | 0x20) != 'e'; at++) {
+        is_fraction |= number.data[at] == '.';
+        power += !is_fraction;
+        if (order == 0 && *most && number.data[at] != '.') {
+            order = number.data[at] - *most++;
+        }
+    }
+    power += exponent_of(number, at);
+    return power < DBL_MAX_10_EXP || (power == DBL_MAX_10_EXP && order <= 0);
 }
 
 struct kv_json_number kv_json_number(struct kv_json_work *work, struct kv_slice text)

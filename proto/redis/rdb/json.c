@@ -1,46 +1,9 @@
 /* Which texts are documents of the module type ReJSON-RL. A server refuses a whole file for one
  * document that it cannot parse. */
 #include "common/fiber.h"
-#include "common/json/work.h"
+#include "common/json/document.h"
 #include "common/text/json_read.h"
 #include "proto/redis/rdb/internal.h"
-
-#include <float.h>
-
-/* Returns the exponent that follows the "e" at `at`, or 0 at the end. A huge one is cut. */
-static int64_t exponent_of(struct kv_slice number, size_t at)
-{
-    int64_t sign = 1, exponent = 0;
-
-    while (++at < number.size && exponent <= INT32_MAX) {
-        if (number.data[at] == '-') {
-            sign = -1;
-        } else if (number.data[at] != '+') {
-            exponent = 10 * exponent + (number.data[at] - '0');
-        }
-    }
-    return sign * exponent;
-}
-
-/* Judges by the digits as they are written, because Valkey refuses even 0e999. */
-static bool fits_double(struct kv_slice number)
-{
-    const char *most = "17976931348623157";
-    int64_t power = -1; /* of the first digit */
-    bool is_fraction = false;
-    size_t at = number.data[0] == '-';
-    int order = 0;
-
-    for (; at < number.size && (number.data[at] | 0x20) != 'e'; at++) {
-        is_fraction |= number.data[at] == '.';
-        power += !is_fraction;
-        if (order == 0 && *most && number.data[at] != '.') {
-            order = number.data[at] - *most++;
-        }
-    }
-    power += exponent_of(number, at);
-    return power < DBL_MAX_10_EXP || (power == DBL_MAX_10_EXP && order <= 0);
-}
 
 bool kv_rdb_is_document(struct kv_slice text)
 {
@@ -55,7 +18,7 @@ bool kv_rdb_is_document(struct kv_slice text)
 
         kv_fiber_step();
         if (token.kind == KV_JSON_FAULT ||
-            (token.kind == KV_JSON_NUMBER && !fits_double(token.text))) {
+            (token.kind == KV_JSON_NUMBER && !kv_json_fits_double(token.text))) {
             return false;
         }
     } while (reader.depth > 0);

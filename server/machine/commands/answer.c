@@ -393,7 +393,6 @@ static void start_command(struct kv_machine *machine, enum kv_command_class cls)
     machine->reading = cls == KV_COMMAND_READ;
     machine->evictions_left = most;
     machine->n_free_texts = 0;
-    machine->json_sequence = 0;
     machine->may_overdraw = false;
 }
 

@@ -103,9 +103,9 @@ static bool make_event(struct kv_machine *machine,
     ret_event->is_archived = is_archived;
     ret_event->shards = machine->store.shards;
     ret_event->type = record->tombstone ? ret_event->before->type : record->type;
-    ret_event->kind = !record->tombstone ? KV__EVENT_KIND__EVENT_PUT
-                      : record->expired  ? KV__EVENT_KIND__EVENT_EXPIRE
-                                         : KV__EVENT_KIND__EVENT_DELETE;
+    ret_event->kind = !record->tombstone              ? KV__EVENT_KIND__EVENT_PUT
+                      : kv_record_has_expired(record) ? KV__EVENT_KIND__EVENT_EXPIRE
+                                                      : KV__EVENT_KIND__EVENT_DELETE;
     return true;
 }
 

@@ -157,7 +157,7 @@ bool kv_view_archived_item(struct kv_machine_view *view, struct item *item)
               (uint64_t)(event->type | (event->is_element ? KV_ARCHIVED_ELEMENT : 0) |
                          (event->tombstone ? KV_ARCHIVED_TOMBSTONE : 0) |
                          (event->drops ? KV_ARCHIVED_DROPS : 0) |
-                         (event->expired ? KV_ARCHIVED_EXPIRED : 0) |
+                         (kv_record_has_expired(event) ? KV_ARCHIVED_EXPIRED : 0) |
                          (event->superseded ? KV_ARCHIVED_SUPERSEDED : 0) |
                          (is_kept(view, event) ? KV_ARCHIVED_KEPT : 0)));
     put_fixed(item, older ? (uint64_t)older->mod_revision : 0);

@@ -161,7 +161,7 @@ static uint8_t flags_of_change(const struct kv_record *record)
     const bool drops = record->is_element ? record->tombstone : record->drops;
 
     return (uint8_t)((record->is_large ? KV_ITEM_IS_LARGE : 0) | (drops ? KV_ITEM_DROPS : 0) |
-                     (record->expired ? KV_ITEM_EXPIRED : 0));
+                     (kv_record_has_expired(record) ? KV_ITEM_EXPIRED : 0));
 }
 
 static void

@@ -109,9 +109,6 @@ struct kv_machine {
         int64_t mod_revision;
         uint64_t estimate;
     } hll_memos[256];
-    /* The store's written bytes and the history's end after the running command's last JsonEdit. */
-    uint64_t json_written_bytes, json_sequence;
-
     /* Scratch for replies of several keys, in the arena. */
     Kv__KeyValue **kv_pointers;
     size_t kvs_capacity;

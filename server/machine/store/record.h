@@ -52,6 +52,12 @@ struct kv_record {
             uint64_t : 40;
             uint64_t state_bits : 8; /* from is_large to expired */
         };
+        struct {
+            uint64_t : 47;
+            /* A live string has this in place of `expired`: JsonEdit has made it on this node. It
+             * is in no hash and no snapshot. */
+            uint64_t is_compact_json : 1;
+        };
     };
     union {
         struct {
@@ -84,6 +90,11 @@ struct kv_life {
     bool by_redis;         /* a key that was last written through the Redis port */
     bool is_short;         /* as in the record */
 };
+
+static inline bool kv_record_has_expired(const struct kv_record *record)
+{
+    return record->tombstone && record->expired;
+}
 
 /* Only elements and their indexes have keys that do not fit 16 bits, and they have no version. */
 static inline size_t kv_record_key_size(const struct kv_record *record)

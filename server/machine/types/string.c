@@ -317,12 +317,13 @@ void kv_string_begin(const struct kv_string_edit *edit, struct kv_string_writer 
     }
 }
 
-void kv_pages_commit(struct kv_collection *pages, size_t size)
+struct kv_record *kv_pages_commit(struct kv_collection *pages, size_t size)
 {
     struct kv_record *record = kv_collection_begin_large(pages, KV_PAGED_HEAD_BYTES);
 
     kv_put_u64(record->bytes + pages->key.size + KV_LARGE_BYTES, size);
     kv_store_commit(pages->store, record);
+    return record;
 }
 
 void kv_string_share(struct kv_store *store,

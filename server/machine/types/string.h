@@ -111,8 +111,8 @@ void kv_string_begin(const struct kv_string_edit *edit, struct kv_string_writer 
 /* Makes a version of each page that the bytes change. They end within the size. */
 void kv_string_write(struct kv_string_writer *writer, size_t offset, struct kv_slice bytes);
 void kv_string_commit(struct kv_string_writer *writer);
-/* Makes the key's record of a paged string. */
-void kv_pages_commit(struct kv_collection *pages, size_t size);
+/* Makes the key's record of a paged string, and returns it. */
+struct kv_record *kv_pages_commit(struct kv_collection *pages, size_t size);
 /* Commits a shared string with the bytes of a flat one. */
 void kv_string_share(struct kv_store *store,
                      const struct kv_record *flat,

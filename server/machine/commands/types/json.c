@@ -1,6 +1,7 @@
 #include "server/machine/commands/types/json.h"
 
 #include "common/assert.h"
+#include "common/fiber.h"
 #include "common/math/min_max.h"
 
 #include <stdlib.h>
@@ -8,6 +9,7 @@
 
 enum { ALLOCATION_OVERHEAD_BYTES = 16, SMALL_RESULT_BYTES = 256, COPIED_BYTES_PER_STEP = 8 };
 enum { SMALL_BLOCK_BYTES = 2 * KV_KIB, UNUSED_CHUNK_BYTES = 16 * KV_KIB };
+enum { CHECK_BYTES_PER_BYTE = 8 }; /* for the names of one object that fills the document */
 
 _Static_assert(offsetof(struct kv_json_command, work) == 0, "the ops find the command");
 
@@ -61,22 +63,50 @@ static int read_text(struct kv_json_command *command, struct kv_slice *ret_text)
     return kv_string_text(command->machine, &command->string, command->answer, ret_text);
 }
 
-void kv_json_note_written(struct kv_machine *machine)
+/* A check that one node makes and another skips. So it counts nothing, and no limit ends it. */
+struct free_check {
+    struct kv_json_work work;
+    struct kv_store *store;
+};
+
+static void only_pause(struct kv_json_work *work, uint64_t steps)
 {
-    machine->json_written_bytes = machine->store.written_bytes;
-    machine->json_sequence = kv_history_end_sequence(&machine->store.history);
+    (void)work;
+    kv_fiber_step_by(steps / KV_JSON_ELEMENT_STEPS);
 }
 
-/* Tells whether the command's last change was an edit of this document. Taking that back lowers the
- * sequence, and any other version raises the written bytes. */
-static bool was_just_written(const struct kv_machine *machine, const struct kv_record *record)
+static void *only_allocate(struct kv_json_work *work, size_t size)
 {
-    const struct kv_machine_history *history = &machine->store.history;
+    return kv_store_alloc(((struct free_check *)work)->store, size);
+}
 
-    return machine->json_sequence > 0 &&
-           machine->json_sequence == kv_history_end_sequence(history) &&
-           machine->json_written_bytes == machine->store.written_bytes &&
-           kv_record_has_same_key(kv_history_at(history, machine->json_sequence - 1), record);
+static bool check_for_free(struct kv_store *store, struct kv_slice text)
+{
+    static const struct kv_json_work_ops ops = {only_pause, only_allocate};
+    struct free_check check = {{.ops = &ops, .input_bytes = UINT32_MAX}, store};
+    const struct kv_arena arena = store->arena;
+    const bool is_compact =
+        kv_json_check(&(struct kv_json){.work = &check.work, .text = text}, NULL);
+
+    kv_arena_rewind(&store->arena, &arena);
+    return is_compact;
+}
+
+/* Returns true for compact text; false leaves it to kv_json_open(). A node that has loaded the
+ * record from a snapshot lacks is_compact_json. Its result and its counts must be the same. */
+static bool is_compact(struct kv_json_command *command, struct kv_slice text)
+{
+    const struct kv_record *record = command->string.record;
+    struct kv_store *store = &command->machine->store;
+
+    /* All nodes have the bit of a version that the running command has made. */
+    if (record->is_compact_json && record->mod_revision > store->revision) {
+        return kv_json_spend(&command->work, text.size / COPIED_BYTES_PER_STEP);
+    }
+    return kv_held_bytes(&store->held) + CHECK_BYTES_PER_BYTE * text.size <=
+               store->held.max_bytes &&
+           kv_json_spend(&command->work, text.size) &&
+           (record->is_compact_json || check_for_free(store, text));
 }
 
 bool kv_json_load(struct kv_json_command *command, ProtobufCBinaryData key, bool may_be_absent)
@@ -96,10 +126,9 @@ bool kv_json_load(struct kv_json_command *command, ProtobufCBinaryData key, bool
         return false;
     }
     work->status = read_text(command, &text);
-    if (was_just_written(command->machine, command->string.record)) {
+    if (is_compact(command, text)) {
         command->json.text = text;
         work->input_bytes += text.size;
-        kv_json_spend(work, text.size / COPIED_BYTES_PER_STEP);
     } else if (!kv_json_open(work, text, &command->json) && work->status == KV_INVALID) {
         work->status = KV_WRONG_TYPE;
     }

@@ -26,8 +26,6 @@ void kv_json_begin(struct kv_machine *machine,
                    struct kv_json_command *ret_command);
 /* Opens the key's document. KV_WRONG_TYPE; KV_NOT_FOUND, unless the key may be absent. */
 bool kv_json_load(struct kv_json_command *command, ProtobufCBinaryData key, bool may_be_absent);
-/* Notes that the newest version is compact text: a series of edits checks its document once. */
-void kv_json_note_written(struct kv_machine *machine);
 /* Adds text to the result. KV_TOO_LARGE: the reply limit. */
 void kv_json_answer(struct kv_json_command *command, struct kv_slice text);
 /* Makes the result or the error the answer, and returns the status. */

@@ -12,7 +12,7 @@
 
 #define EDIT(name) KV__JSON_EDIT__OPERATION__##name
 
-enum { MATCH_STEPS = 16, FORMAT_STEPS = 2000 };
+enum { MATCH_STEPS = 16, FORMAT_STEPS = 2000, WRITTEN_BYTES_PER_STEP = 4 };
 
 struct editor {
     struct kv_json_command command;
@@ -325,29 +325,34 @@ static bool fits_pages(const struct editor *editor, const struct kv_json_change 
 static void write_change(struct editor *editor, const struct kv_json_change *change)
 {
     struct kv_json_command *command = &editor->command;
+    struct kv_store *store = &command->machine->store;
     const struct kv_slice key = kv_slice_of_proto(editor->edit->key);
     const struct kv_string_edit edit =
         kv_plan_edit(command->machine, key, &command->string, change->size, 0);
-    const bool is_paged = edit.is_paged && fits_pages(editor, change);
-    const size_t from = is_paged ? change->from : 0, to = is_paged ? change->to : change->size;
+    const size_t from = change->from, to = change->to;
     struct kv_life life = kv_record_life(command->string.record);
-    uint8_t *bytes = kv_json_alloc(editor->work, to - from);
-    struct kv_string_writer writer;
+    struct kv_record *record;
 
-    if (!bytes) {
-        return;
-    }
-    kv_json_apply(change, from, to, bytes);
     life.flags = life.flags != 0 ? life.flags : KV_JSON_MARK;
-    if (is_paged) {
+    if (edit.is_paged && fits_pages(editor, change)) {
+        uint8_t *bytes = kv_json_alloc(editor->work, to - from);
+        struct kv_string_writer writer;
+
+        if (!bytes) {
+            return;
+        }
+        kv_json_apply(change, from, to, bytes);
         kv_string_begin(&edit, &writer);
         writer.pages.life.flags = life.flags;
         kv_string_write(&writer, from, kv_slice_of(bytes, to - from));
-        kv_string_commit(&writer);
+        record = kv_pages_commit(&writer.pages, change->size);
     } else {
-        kv_put_string(command->machine, key, kv_slice_of(bytes, to), &life);
+        kv_json_spend(editor->work, change->size / WRITTEN_BYTES_PER_STEP);
+        record = kv_store_begin(store, key, KV_MACHINE_TYPE_STRING, change->size, &life);
+        kv_json_apply(change, 0, change->size, record->bytes + key.size);
+        kv_store_commit(store, record);
     }
-    kv_json_note_written(command->machine);
+    record->is_compact_json = 1;
 }
 
 static void commit(struct editor *editor)

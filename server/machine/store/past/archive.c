@@ -76,7 +76,7 @@ static uint64_t archive_event(struct kv_store *store,
     event->is_element = record->is_element;
     event->tombstone = record->tombstone;
     event->drops = record->drops;
-    event->expired = record->expired;
+    event->expired = kv_record_has_expired(record);
     if (record->tombstone) {
         event->type = record->type;
     }

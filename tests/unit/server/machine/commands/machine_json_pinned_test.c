@@ -6,7 +6,7 @@
 #include "tests/support/c/rnd.h"
 
 #define RESULTS_HASH UINT64_C(0x9234b0d76bfd0cdc) /* replies and states */
-#define COUNTS_HASH UINT64_C(0xe1a20e7a7c5ff176)  /* work and memory */
+#define COUNTS_HASH UINT64_C(0x991f2c18e0096633)  /* work and memory */
 
 #define EDIT(name) KV__JSON_EDIT__OPERATION__##name
 #define ONE_OF(list) (list)[rnd(sizeof(list) / sizeof(list)[0])]
@@ -155,17 +155,31 @@ static void note(void *arg, Kv__Reply *reply)
     mix(&counts_hash, kv_held_bytes(&store->held));
 }
 
+/* Does to the document what a restart does. */
+static void forget_check(struct kv_store *store)
+{
+    const struct kv_record *record = kv_store_peek(store, kv_slice_str("d"));
+
+    if (record) {
+        ((struct kv_record *)(uintptr_t)record)->is_compact_json = 0;
+    }
+}
+
+/* *state: not NULL for a node that checks each document. */
 static int run_log(void **state)
 {
     struct kv_machine *machine;
 
-    (void)state;
+    results_hash = counts_hash = n_changes = 0;
     assert_int_equal(kv_machine_open(&machine), 0);
     machine->settings.version = 12;
     rnd_seed(1);
     for (uint64_t i = 0; i < COMMANDS; i++) {
         Kv__Request *request;
 
+        if (*state) {
+            forget_check(&machine->store);
+        }
         text_size = 0;
         (i % COMMANDS_PER_DOCUMENT == 0 ? add_document : add_command)();
         request = request_of("%s", text);
@@ -196,11 +210,19 @@ static void work_and_memory_are_pinned(void **state)
     assert_int_equal(counts_hash, COUNTS_HASH);
 }
 
+static void a_restarted_node_has_the_same_results_and_counts(void **state)
+{
+    (void)run_log(&(void *){state});
+    replies_and_states_are_pinned(state);
+    work_and_memory_are_pinned(state);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(replies_and_states_are_pinned),
         cmocka_unit_test(work_and_memory_are_pinned),
+        cmocka_unit_test(a_restarted_node_has_the_same_results_and_counts),
     };
 
     return cmocka_run_group_tests(tests, run_log, NULL);
