@@ -1,6 +1,6 @@
-/* Recognizes compact text, which each command does for its whole document. pass_item() knows the
- * whole grammar. pass_block() takes the usual items several times as fast, and leaves the others to
- * it. compact.c reads every text that fails here, and names its fault. */
+/* Recognizes compact text, which a command does for its values and its document. pass_item() knows
+ * the whole grammar. pass_block() takes the usual items several times as fast, and leaves the
+ * others to it. compact.c reads every text that fails here, and names its fault. */
 #include "common/fiber.h"
 #include "common/inline.h"
 #include "common/json/block.h"

@@ -23,7 +23,7 @@ static KV_INLINE uint64_t scan_block(const struct kv_json *json, struct scan *sc
 {
     const uint8_t *block = json->text.data + scan->at;
     uint64_t escaped = scan->is_escaped, outer = scan->depth == 0 ? UINT64_MAX : 0;
-    uint64_t strings, openers, brackets;
+    uint64_t quotes, slashes, strings, openers, brackets;
     uint8_t last[KV_JSON_BLOCK_BYTES];
 
     kv_json_spend(json->work, BLOCK_STEPS);
@@ -31,13 +31,19 @@ static KV_INLINE uint64_t scan_block(const struct kv_json *json, struct scan *sc
         block = memcpy(memset(last, 0, sizeof last), block, json->text.size - scan->at);
     }
     scan->is_escaped = 0;
-    for (uint64_t slashes = kv_json_backslashes(block); slashes != 0; slashes &= slashes - 1) {
+    quotes = kv_json_quotes(block);
+    slashes = kv_json_backslashes(block);
+    /* Only a backslash before a quote or at the block's end can matter. */
+    if ((slashes << 1 & quotes) == 0 && slashes >> 63 == 0) {
+        slashes = 0;
+    }
+    for (; slashes != 0; slashes &= slashes - 1) {
         const uint64_t escape = slashes & -slashes & ~escaped;
 
         escaped |= escape << 1;
         scan->is_escaped = escape >> 63;
     }
-    strings = kv_json_strings((kv_json_quotes(block) & ~escaped) ^ scan->in_string);
+    strings = kv_json_strings((quotes & ~escaped) ^ scan->in_string);
     scan->in_string = strings >> 63;
     openers = kv_json_openers(block);
     brackets = (openers | kv_json_closers(block)) & ~strings;
