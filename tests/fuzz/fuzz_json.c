@@ -112,7 +112,8 @@ static bool is_finite(struct kv_slice number)
     char *text = memcpy(allocate(NULL, number.size + 1), number.data, number.size);
 
     text[number.size] = '\0';
-    return isfinite(strtod(text, NULL));
+    KV_ASSERT(!kv_json_fits_double(number) || isfinite(strtod(text, NULL)));
+    return kv_json_fits_double(number);
 }
 
 static bool is_valid(struct kv_slice text, size_t depth_max)
