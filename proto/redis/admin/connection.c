@@ -86,7 +86,7 @@ static void write_hello(struct kv_redis_call *call)
     kv_redis_write_string(out, "role");
     kv_redis_write_string(out, kv_redis_find_master(call, &master) ? "replica" : "master");
     kv_redis_write_string(out, "modules");
-    kv_redis_translate_modules(call);
+    kv_redis_write_array(out, 0);
 }
 
 static bool is_default(const struct kv_redis_call *call, uint32_t word)

@@ -33,7 +33,6 @@ const char *kv_redis_lacking_feature(struct kv_slice command)
     return NULL;
 }
 
-/* Also the last element of HELLO. */
 void kv_redis_translate_modules(struct kv_redis_call *call)
 {
     const bool is_named = kv_redis_names_json_module(call->client);

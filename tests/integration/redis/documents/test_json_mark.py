@@ -48,11 +48,11 @@ def test_type_and_scan_show_the_mark(kvd):
 
 def test_the_module_is_named(kvd):
     modules = [[b"name", b"ReJSON", b"ver", 80000, b"path", b"", b"args", []]]
-    assert decode(say(kvd, "MODULE LIST")) == decode(say(kvd, "HELLO"))[-1] == modules
+    assert decode(say(kvd, "MODULE LIST")) == modules
     assert b"# Modules\r\nmodule:name=ReJSON,ver=80000," in say(kvd, "INFO modules")
     names = decode(say(kvd, "COMMAND LIST FILTERBY MODULE ReJSON"))
     assert b"json.set" in names and b"set" not in names
-    assert b"modules\r\n*1\r\n%4\r\n" in say(kvd, "HELLO 3")
+    assert decode(say(kvd, "HELLO"))[-1] == []  # as in the releases
 
 
 def test_other_modules_are_named_as_missing(kvd):
