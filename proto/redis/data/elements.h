@@ -32,6 +32,7 @@ struct kv_redis_filter {
     struct kv_slice pattern;
     struct kv_slice type;
     bool has_pattern, has_type;
+    bool knows_json; /* the mark of a document decides its type */
     uint64_t limit;  /* 0: none */
     bool names_only; /* NOVALUES, NOSCORES */
     bool has_slot;

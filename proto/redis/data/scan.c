@@ -109,8 +109,8 @@ static bool is_wanted(const struct kv_redis_call *call,
                       const Kv__KeyValue *kv)
 {
     const struct kv_redis_filter *filter = call->memo;
-    const bool is_json = kv->type == KV__TYPE__TYPE_STRING && kv->flags == KV_JSON_MARK &&
-                         !kv_redis_is_before(call, KV_JSON_VERSION);
+    const bool is_json =
+        kv->type == KV__TYPE__TYPE_STRING && kv->flags == KV_JSON_MARK && filter->knows_json;
     const char *type = filter->has_type ? kv_redis_type_name(kv->type, is_json) : NULL;
 
     kv_fiber_step();
@@ -255,6 +255,8 @@ read_scan_options(struct kv_redis_call *call, uint32_t first, struct kv_redis_fi
         } else if (has_value && is_of_keys && kv_redis_is(call, i, "type")) {
             filter->type = call->words[++i];
             filter->has_type = is_filter(call, i);
+            filter->knows_json =
+                !call->client->lacks_json && !kv_redis_is_before(call, KV_JSON_VERSION);
         } else if (asks_names_only(call, i)) {
             filter->names_only = true;
         } else {
