@@ -1,4 +1,4 @@
-/* The metrics by etcd's names, for its alerts and dashboards (docs/operations/etcd-metrics.md). Any
+/* The metrics by etcd's names, for its alerts and dashboards (docs/operations/etcd.md). Any
  * thread. */
 #ifndef KV_NET_ETCD_METRICS_H
 #define KV_NET_ETCD_METRICS_H
