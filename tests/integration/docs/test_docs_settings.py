@@ -51,6 +51,14 @@ def test_page_has_each_setting(settings):
     assert wrong_settings(PAGE, settings) == []
 
 
+def test_page_has_each_unlisted_setting(settings):
+    source = (ROOT / "server" / "machine" / "state" / "settings.c").read_text()
+    known = set(re.findall(r'^    \{"([\w-]+)",', source, re.MULTILINE))
+    section = PAGE.split("## Unlisted settings")[1].split("\n## ")[0]
+    cells = re.findall(r"^\| (`.*?) \|", section, re.MULTILINE)
+    assert set(re.findall(r"[\w-]+", " ".join(cells))) == known - settings.keys()
+
+
 @pytest.mark.parametrize("old, new, wrong", [
     ("`voters` | 5 |", "`voters` | 3 |", ["voters"]),
     ("`voters` | 5 |", "`voters` | auto |", ["voters"]),
