@@ -26,8 +26,13 @@ def port(cluster):
 
 @pytest.mark.cluster(nodes=1, options=[WITH_REDIS], fresh=True)
 def test_the_commands_of_the_guide(node, tmp_path):
-    page = (ROOT / "docs/guide/dynamodb.md").read_text()
-    commands = "".join(re.findall(r"^```sh\n(.*?)^```$", page, re.MULTILINE | re.DOTALL))
+    def blocks_of(name):
+        page = (ROOT / "docs/guide" / name).read_text()
+        return re.findall(r"^```sh\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)
+
+    first_table, *rest = blocks_of("dynamodb.md")
+    commands = "".join([first_table, *blocks_of("dynamodb-streams.md"),
+                        *blocks_of("dynamodb-partiql.md"), *rest])
     assert set(re.findall(r"\baws .*", commands)) == {
         f'aws {service} --endpoint-url http://127.0.0.1:4700 "$@"; }}'
         for service in ("dynamodb", "dynamodbstreams")}

@@ -27,9 +27,7 @@ def test_guide_as_it_stands(server):
     lines = [line for block in BLOCK.findall((ROOT / "docs" / "guide" / "commands.md").read_text())
              for line in block.splitlines()]
     assert len(lines) > 30
-    # One node cannot hand over, and has no members to change.
-    others = ("leader transfer", "member remove", "member promote", "member update", "cluster restart")
-    script = "set -ex\n" + "\n".join(line for line in lines if not any(word in line for word in others))
+    script = "set -ex\n" + "\n".join(lines)
     environment = {**os.environ, "KVCTL_ENDPOINTS": f"127.0.0.1:{server.client_port}",
                    "PATH": f"{os.path.dirname(KVCTL)}:{os.environ['PATH']}"}
     result = subprocess.run(["bash", "-c", script], env=environment, capture_output=True, text=True, timeout=60)
