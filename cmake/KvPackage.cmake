@@ -53,6 +53,7 @@ This package contains the server, its systemd units, the client kvctl and the
 load generator kvbench.")
 # systemd provides systemd-sysusers. A container gets the small package in its place.
 set(CPACK_DEBIAN_KVD_PACKAGE_DEPENDS "systemd-standalone-sysusers | systemd-sysusers")
+set(CPACK_DEBIAN_KVD_PACKAGE_SUGGESTS "age, ca-certificates, rclone")
 set(CPACK_DEBIAN_KVD_PACKAGE_CONTROL_EXTRA
     ${debian}/kvd/conffiles ${debian}/kvd/postinst ${debian}/kvd/prerm ${debian}/kvd/postrm)
 

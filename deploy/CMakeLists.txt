@@ -5,7 +5,7 @@ if(KV_PROGRAMS)
     kv_install_template(kvd-shard-controller.service.in lib/systemd/system kvd)
     install(FILES kvd-backup.timer DESTINATION lib/systemd/system)
     install(FILES kvd.sysusers DESTINATION lib/sysusers.d RENAME kvd.conf)
-    install(PROGRAMS kvd-backup DESTINATION ${CMAKE_INSTALL_LIBEXECDIR})
+    install(PROGRAMS kvd-backup kvd-offsite DESTINATION ${CMAKE_INSTALL_LIBEXECDIR})
     # Debian's etcd-server has the name etcd.
     install(PROGRAMS etcd TYPE BIN RENAME kvd-etcd)
     install(FILES kvd.yaml backup.conf prometheus/kvd.rules.yml grafana/kvd.json

@@ -26,6 +26,7 @@ RUN groupadd --gid 10001 kvd \
     && useradd --uid 10001 --gid kvd --no-create-home --home-dir /var/lib/kvd --shell /usr/sbin/nologin kvd \
     && apt-get update \
     && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends /tmp/packages/*.deb \
+        age ca-certificates rclone \
     && apt-get clean && rm -rf /tmp/packages /var/lib/apt/lists/*
 COPY deploy/healthy deploy/certs /usr/local/lib/kvd/
 # A number, so that Kubernetes can check runAsNonRoot.

@@ -11,6 +11,9 @@ void kvctl_report_backup(struct kvctl *kvctl, int64_t time_s)
     uint64_t previous;
     int status;
 
+    if (kvctl->args.set[KVCTL_NO_REPORT]) {
+        return;
+    }
     if (!client && kvctl_open(kvctl, kvctl->endpoints, &client) != KVCTL_OK) {
         return;
     }

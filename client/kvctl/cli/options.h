@@ -101,6 +101,7 @@ enum kvctl_option_id {
     /* backups */
     KVCTL_KEEP_SETS,
     KVCTL_NO_HISTORY,
+    KVCTL_NO_REPORT,
     KVCTL_AS_LINES,
     KVCTL_MOVE,
     /* transactions */

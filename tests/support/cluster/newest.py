@@ -11,7 +11,7 @@ from kvcluster import ROOT
 
 VERSIONS = {"redis-server": "8.8", "valkey-server": "9.1", "kubernetes-server": "1.34",
             "kubernetes-client": "1.34", "kubernetes-helm": "4.2", "opentofu": "1.11",
-            "terraform-provider-aws": "6.46"}
+            "terraform-provider-aws": "6.46", "rclone": "1.73"}
 
 
 def program(package: str, name: str = "", version: str = "") -> Path:
