@@ -158,6 +158,7 @@ static int wrong_value(struct parser *parser, const struct kvctl_option *option,
         [KVCTL_NUMBER] = "a whole number, 0 or more",
         [KVCTL_INTEGER] = "a whole number",
         [KVCTL_DURATION] = "a time such as " KV_TIME_FORMS ", at most 3650d",
+        [KVCTL_LIFETIME] = "a time such as " KV_TIME_FORMS ", above zero and below 2^63 ms",
         [KVCTL_PAST] = "a revision, a time ago such as 10m, or a date such as 2026-12-24T17:15:00Z",
         [KVCTL_FORMAT] = "text, json, value or table",
         [KVCTL_SIZE] = "a size such as " KV_SIZE_FORMS ", or a number of bytes",
@@ -247,6 +248,9 @@ static int take_value(struct parser *parser, const struct kvctl_option *option, 
         break;
     case KVCTL_DURATION:
         valid = kvctl_parse_duration_ms(value, &number);
+        break;
+    case KVCTL_LIFETIME:
+        valid = kvctl_parse_ttl_ms(value, &number);
         break;
     case KVCTL_PAST:
         valid = kvctl_parse_past(value, &number);

@@ -20,7 +20,7 @@ enum kvctl_exit {
 /* What a shell says of a command that cannot be started, and adds to the number of a signal. */
 enum { KVCTL_CANNOT_RUN = 126, KVCTL_NO_COMMAND = 127, KVCTL_SIGNALED = 128 };
 
-/* Ten years: no sum of such times overflows; the server's own bounds are narrower. */
+/* Ten years: no sum of such times overflows. A TTL may be longer. */
 #define KVCTL_DURATION_MAX_MS (3650LL * 86400000)
 
 struct kvctl;
@@ -170,6 +170,8 @@ bool kvctl_command_mentions(const struct kvctl_command *command, const char *tex
 bool kvctl_parse_number(const char *text, int64_t min, int64_t max, int64_t *ret_number);
 /* A time as kv_parse_time takes it; above zero, at most ten years. */
 bool kvctl_parse_duration_ms(const char *text, int64_t *ret_ms);
+/* Parses a TTL, up to INT64_MAX ms. The cluster's settings decide whether it is too long. */
+bool kvctl_parse_ttl_ms(const char *text, int64_t *ret_ms);
 /* A score: a decimal number that a double can hold, inf, +inf or -inf. Not NaN, nothing after it.
  */
 bool kvctl_parse_score(const char *text, double *ret_score);

@@ -113,10 +113,10 @@ find_keyword(const struct kvctl_args *args, const char *name, const char *word)
 
 static bool take_value(struct kvctl_args *args, const struct keyword *keyword, const char *value)
 {
-    const int64_t max = keyword->option == KVCTL_TTL ? KVCTL_DURATION_MAX_MS : INT64_MAX;
     int64_t number = 0;
 
-    if (!value || (keyword->unit && !kvctl_parse_number(value, 1, max / keyword->unit, &number))) {
+    if (!value ||
+        (keyword->unit && !kvctl_parse_number(value, 1, INT64_MAX / keyword->unit, &number))) {
         return false;
     }
     args->strings[keyword->option] = value;

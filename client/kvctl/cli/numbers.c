@@ -28,15 +28,25 @@ bool kvctl_parse_number(const char *text, int64_t min, int64_t max, int64_t *ret
     return *ret_number >= min && *ret_number <= max;
 }
 
-bool kvctl_parse_duration_ms(const char *text, int64_t *ret_ms)
+static bool parse_time(const char *text, uint64_t max_ms, int64_t *ret_ms)
 {
     uint64_t ms;
 
-    if (kv_parse_time(text, &ms) != 0 || ms == 0 || ms > KVCTL_DURATION_MAX_MS) {
+    if (kv_parse_time(text, &ms) != 0 || ms == 0 || ms > max_ms) {
         return false;
     }
     *ret_ms = (int64_t)ms;
     return true;
+}
+
+bool kvctl_parse_duration_ms(const char *text, int64_t *ret_ms)
+{
+    return parse_time(text, KVCTL_DURATION_MAX_MS, ret_ms);
+}
+
+bool kvctl_parse_ttl_ms(const char *text, int64_t *ret_ms)
+{
+    return parse_time(text, INT64_MAX, ret_ms);
 }
 
 bool kvctl_parse_score(const char *text, double *ret_score)

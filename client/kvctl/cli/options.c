@@ -311,7 +311,7 @@ const struct kvctl_option kvctl_options[] = {
      KVCTL_FLAG,
      NULL,
      "start the command again when it ends, after pauses that grow to 30s"},
-    {KVCTL_TTL, "ttl", NULL, 0, KVCTL_DURATION, "TIME", "time to live: 30s, 1h30m, 7d"},
+    {KVCTL_TTL, "ttl", NULL, 0, KVCTL_LIFETIME, "TIME", "time to live: 30s, 1h30m, 7d"},
     {KVCTL_LEASE, "lease", NULL, 0, KVCTL_INTEGER, "ID", "expire with this lease"},
     {KVCTL_KEEP, "keep", NULL, 0, KVCTL_FLAG, NULL, "keep the current expiry or lease"},
     {KVCTL_ID,

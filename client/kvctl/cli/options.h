@@ -200,6 +200,7 @@ enum kvctl_option_type {
     KVCTL_NUMBER,   /* 0..2^63-1 */
     KVCTL_INTEGER,  /* -2^63..2^63-1 */
     KVCTL_DURATION, /* of kv_parse_time; kept in ms */
+    KVCTL_LIFETIME, /* the same for a TTL, which only the cluster bounds */
     KVCTL_PAST,     /* a revision, or a time (past.c) */
     KVCTL_FORMAT,   /* text json value table */
     KVCTL_SIZE,     /* of kv_parse_size, or a number; kept in bytes */

@@ -20,10 +20,10 @@ static int duration_word(struct kvctl_call *call, size_t i, uint64_t *ret_ms)
 {
     int64_t ms;
 
-    if (!kvctl_parse_duration_ms(call->args->arguments[i], &ms)) {
+    if (!kvctl_parse_ttl_ms(call->args->arguments[i], &ms)) {
         return kvctl_usage(call->kvctl,
-                           "%s: TIME must be " KV_TIME_FORMS ", above zero and at most 3650d, not "
-                           "\"%.100s\"",
+                           "%s: TIME must be " KV_TIME_FORMS ", above zero and below 2^63 ms, "
+                           "not \"%.100s\"",
                            call->args->command->name,
                            call->args->arguments[i]);
     }
@@ -234,7 +234,7 @@ static int print_list(struct kvctl_call *call, const Kv__Reply *reply)
         kvctl_out_i64(out, "last_id", result->last_id);
     } else if (result->more) {
         fprintf(call->kvctl->err,
-                "kvctl: there is more: continue with AFTER %" PRId64 " as AFTER\n",
+                "kvctl: there is more: continue with %" PRId64 " as AFTER\n",
                 result->last_id);
     }
     return kvctl_show_end(call, reply);

@@ -62,6 +62,25 @@ def test_set_takes_the_options_of_redis(kvctl):
     assert kvctl("get k") == "w\n"
 
 
+@pytest.mark.parametrize("write, read", [
+    ("put k v --ttl 36500d", "ttl k"),
+    ("set k v ex 3153600000", "ttl k"),
+    ("expire users 36500d", "ttl users"),
+    ("hset h f v --ttl 36500d", "httl h f"),
+])
+def test_ttl_of_a_century(kvctl, write, read):
+    kvctl(write)
+    assert round(int(kvctl(f"{read} -o value")) / 86_400_000) == 36500
+
+
+def test_only_the_cluster_bounds_a_ttl(kvctl):
+    kvctl(f"put k v --ttl {2**63 - 1}ms")
+    assert int(kvctl("ttl k -o value")) > 2**62
+    assert "below 2^63 ms" in kvctl(f"put k v --ttl {2**63}ms", code=1)
+    assert kvctl("lock n --ttl 9000000000s -- echo held") == "held\n"
+    assert "OUT_OF_BOUNDS" in kvctl("lease grant 9000000001s", code=4)
+
+
 def test_hints(kvctl):
     for words, hint in {
         "FLUSHALL": "del --all",

@@ -469,7 +469,7 @@ WRONG = {
     "zunion a b --weights 1,2,3": "for each of the 2 keys",
     "zunion a --aggregate avg": "sum, min or max",
     "put k v --ttl 5s --keep": "one of --ttl, --until, --lease and --keep",
-    "put k v --ttl 5": "--ttl must be a time such as 500ms, 90s, 5m, 1h30m or 2d, at most 3650d, not \"5\"",
+    "put k v --ttl 5": "--ttl must be a time such as 500ms, 90s, 5m, 1h30m or 2d, above zero and below 2^63 ms, not \"5\"",
     "put k -v": "Write -- before a key or value that begins with a dash",
     "put k v --ttl 0s": "--ttl must be a time",
     "put k v --ttl -5s": "--ttl must be a time",
