@@ -318,6 +318,29 @@ static int send_command(struct kvctl_call *call,
     return status;
 }
 
+void kvctl_hint_at_prefix(const struct kvctl *kvctl,
+                          const struct kvctl_args *args,
+                          const char *command)
+{
+    struct kv_bytes prefix;
+
+    if (args->n_arguments != 1 || args->set[KVCTL_IS_PREFIX] ||
+        kvctl_out_of(kvctl).format != KVCTL_TEXT) {
+        return;
+    }
+    prefix = kv_bytes_str(args->arguments[0]);
+    if (prefix.size == 0 || !strchr("/:*", args->arguments[0][prefix.size - 1])) {
+        return;
+    }
+    prefix.size -= args->arguments[0][prefix.size - 1] == '*';
+    fprintf(kvctl->err,
+            "kvctl %s: the argument names one key; for all keys with that prefix use: %s --prefix ",
+            args->command->name,
+            command);
+    kvctl_quote_for_bash(kvctl->err, prefix);
+    fputc('\n', kvctl->err);
+}
+
 int kvctl_show_outcome(struct kvctl_call *call,
                        int status,
                        const Kv__Reply *reply,
@@ -357,6 +380,9 @@ static int send_and_print(struct kvctl_call *call)
         return KVCTL_NOT_MET;
     }
     code = kvctl_show_outcome(call, status, reply, &error);
+    if (status == KV_NOT_FOUND && call->request.command_case == KV__REQUEST__COMMAND_GET) {
+        kvctl_hint_at_prefix(call->kvctl, call->args, "get");
+    }
     kv_reply_free(reply);
     return code;
 }

@@ -55,6 +55,10 @@ int kvctl_select_range(struct kvctl *kvctl,
                        struct kv_range_spec *ret_spec);
 int kvctl_range_message(struct kvctl_call *call, Kv__KeyRange **ret_range);
 void kvctl_show_nil(struct kvctl_call *call);
+/* If the only argument ends in / : or *, advises `command` with --prefix on standard error. */
+void kvctl_hint_at_prefix(const struct kvctl *kvctl,
+                          const struct kvctl_args *args,
+                          const char *command);
 /* Prints the result or the error of the call's request, as kv_call() gave them. */
 int kvctl_show_outcome(struct kvctl_call *call,
                        int status,

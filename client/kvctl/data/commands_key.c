@@ -135,6 +135,8 @@ static int print_history(struct kvctl_call *call, const Kv__Reply *reply)
         kvctl_out_bool(out, "more", result->more);
     } else if (result->more && !call->args->set[KVCTL_LIMIT]) {
         fputs("kvctl: there is more: use --from-rev or --to-rev\n", call->kvctl->err);
+    } else if (result->n_versions == 0) {
+        kvctl_hint_at_prefix(call->kvctl, call->args, "range");
     }
     return kvctl_show_end(call, reply);
 }

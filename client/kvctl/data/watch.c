@@ -183,6 +183,7 @@ int kvctl_run_watch(struct kvctl *kvctl)
     kvctl_interrupts_begin();
     code = kvctl_stream_wait_start(kvctl, ask_started, watch);
     if (code == KVCTL_OK) {
+        kvctl_hint_at_prefix(kvctl, &kvctl->args, "watch");
         code = follow(kvctl, watch);
     }
     kvctl_interrupts_end();

@@ -167,3 +167,24 @@ def test_a_reader_that_has_gone_is_no_error_to_report(ctl, server, words):
         told = subprocess.run([KVCTL, "-e", endpoint(server), *words], stdout=full,
                               stderr=subprocess.PIPE, timeout=60)
     assert (told.returncode, told.stderr) == (6, b"kvctl: cannot write the output\n")
+
+
+# ---------------------------------------------------------------- a prefix in place of a key
+
+@pytest.mark.parametrize("words, advice", [
+    (("get", "app/"), "get --prefix app/"),
+    (("get", "app:*"), "get --prefix app:"),
+    (("get", "\x1b/"), "get --prefix $'\\x1b/'"),
+    (("history", "app/"), "range --prefix app/"),
+    (("watch", "app/", "--count=1", "--timeout=1s"), "watch --prefix app/")])
+def test_a_prefix_in_place_of_a_key_gets_a_hint(ctl, words, advice):
+    code, output, errors = ctl(*words)
+    assert f"use: {advice}\n" in errors
+    without = ctl(words[0], "app", *words[2:])
+    assert without[:2] == (code, output) and "prefix" not in without[2]
+
+
+def test_a_key_that_ends_with_a_slash_gets_no_hint(ctl):
+    ctl("put", "folder/", "1")
+    assert ctl("get", "folder/") == (0, b"1\n", "")
+    assert ctl("history", "folder/")[2] == ""
