@@ -177,7 +177,9 @@ void kv_http_serve(struct kv_http_conn *conn)
     }
     if (conn->page == KV_HTTP_NOT_FOUND) {
         respond_text(
-            conn, 404, "not found: there are /metrics, /health, /ready, /livez and /status\n");
+            conn,
+            404,
+            "not found: there are /metrics, /health, /ready, /livez, /status and /console/\n");
         return;
     }
     /* A question that is under way may have its answer already: the next one is for this. */

@@ -49,7 +49,8 @@ def new_user(node, name, **fields):
 
 def test_only_a_browser_is_led_to_the_console(node):
     for accept in "*/*", "text/html, image/gif, */*; q=.2":
-        assert get(node, "/", {"Accept": accept}).code == 404
+        answer = get(node, "/", {"Accept": accept})
+        assert answer.code == 404 and "/console/" in answer.text
     answer = get(node, "/", {"Accept": "text/html,application/xhtml+xml,*/*;q=0.8"})
     assert (answer.code, answer.headers["Location"]) == (302, "/console/")
     assert get(node, "/console").code == 302
