@@ -230,19 +230,7 @@ endforeach()
 
 add_subdirectory(fuzz)
 
-# A plain tests/run leaves out the tests with the second label slow. Most of them need large data.
-set_property(TEST
-    fault/full_disk fault/libkv_follow fault/libkv_secured fault/stream_readers fault/turns fault/watchers
-    integration/alerts integration/answers integration/crash_loop integration/dynamodb_storage integration/etcd_large
-    integration/inspect integration/kvctl_files integration/kvctl_users integration/move_newest integration/overload
-    integration/redis_expiry integration/redis_large integration/redis_long_strings
-    integration/redis_memory_limits integration/redis_newest
-    integration/redis_rdb integration/redis_script_sizes integration/redis_sizes integration/redis_types integration/released
-    integration/released_sizes integration/shard_backups integration/snapshots integration/work
-    memory/dynamodb_memory memory/floods memory/large_commands memory/memory memory/resharding memory/sizes
-    property/machine_packing_test property/machine_snapshot_damage_test property/raft_snapshot_crash_test
-    unit/node_bounds_test unit/node_lease_test unit/node_snapshots_test
-    APPEND PROPERTY LABELS slow)
+include(slow.cmake)
 
 get_property(index GLOBAL PROPERTY KV_TEST_INDEX)
 file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/index.txt "${index}")
