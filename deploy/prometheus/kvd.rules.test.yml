@@ -37,6 +37,25 @@ tests:
         expr: count by (job) (ALERTS{alertname="KvdNoLeader", alertstate="firing"})
         exp_samples: [{labels: '{job="kvd"}', value: 1}]
 
+  - name: "KvdNoNodes: all pods are pending, at first and later"
+    interval: 1m
+    input_series:
+      - {series: 'up{job="kvd", instance="a"}', values: "_x10 1x9 stale _x9 1x9"}
+      # Another cluster, of which a target always remains.
+      - {series: 'up{job="kvd-other", instance="a"}', values: "_x10 1x9 stale"}
+      - {series: 'up{job="kvd-other", instance="b"}', values: "_x10 0x29"}
+      - {series: 'up{job="web", instance="a"}', values: "1x19 stale"}
+    promql_expr_test:
+      - eval_time: 6m
+        expr: count by (job) (ALERTS{alertname="KvdNoNodes", alertstate="firing"})
+        exp_samples: [{labels: '{}', value: 1}]
+      - {eval_time: 11m, expr: 'ALERTS{alertname="KvdNoNodes"}'}
+      - {eval_time: 24m, expr: 'ALERTS{alertname="KvdNoNodes", alertstate="firing"}'}
+      - eval_time: 26m
+        expr: count by (job) (ALERTS{alertname="KvdNoNodes", alertstate="firing"})
+        exp_samples: [{labels: '{job="kvd"}', value: 1}]
+      - {eval_time: 31m, expr: 'ALERTS{alertname="KvdNoNodes"}'}
+
   - name: "KvdVoterAway, KvdNoVoterToSpare: one of three"
     interval: 1m
     input_series:
@@ -158,6 +177,7 @@ tests:
   - name: "KvdDataDirectoryGone, KvdDataLimitAboveMemory: each node by itself"
     interval: 1m
     input_series:
+      - {series: 'kvd_leader{job="kvd", instance="a"}', values: "1x100"}
       - {series: 'kvd_warnings{job="kvd", instance="a", kind="data-directory-gone"}', values: "0x5 1x15"}
       - {series: 'kvd_warnings{job="kvd", instance="b", kind="data-directory-gone"}', values: "0x21"}
       - {series: 'kvd_warnings{job="kvd", instance="b", kind="data-limit-above-memory"}', values: "0x5 1x10 0x4"}
@@ -175,6 +195,7 @@ tests:
   - name: "KvdStoreNearlyFull, KvdStoreFull: one after the other, and once for all nodes"
     interval: 1m
     input_series:
+      - {series: 'kvd_leader{job="kvd", instance="a"}', values: "1x100"}
       - {series: 'kvd_warnings{job="kvd", instance="a", kind="store-nearly-full"}', values: "0x4 1x9 0x15"}
       - {series: 'kvd_warnings{job="kvd", instance="b", kind="store-nearly-full"}', values: "0x4 1x9 0x15"}
       - {series: 'kvd_warnings{job="kvd", instance="a", kind="store-full"}', values: "0x14 1x9 0x5"}

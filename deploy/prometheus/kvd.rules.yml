@@ -16,6 +16,21 @@ groups:
           description: "No write and no linearizable read is answered."
           runbook: docs/operations/alerts.md#kvdnoleader
 
+      - alert: KvdNoNodes
+        # A pending pod is no target, so it has not even the series `up`. The second part is for a
+        # first cluster that has never started; a job with another name does not raise it.
+        expr: |
+          (
+            group by (job) (last_over_time(up{job=~"kvd.*"}[1d]))
+            unless on (job) up{job=~"kvd.*"}
+          ) or (absent_over_time(up{job=~"kvd.*"}[1d]) and absent(kvd_leader))
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Prometheus finds no node of {{ or $labels.job "kvd" }}'
+          description: "All pods are pending or gone. No other alert can fire for this cluster."
+          runbook: docs/operations/alerts.md#kvdnonodes
+
       - alert: KvdNoVoterToSpare
         # Voters that the leader reaches, less the majority. A single node never has one to spare.
         expr: |
@@ -188,7 +203,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }} has had no backup for a day"
-          description: "What the nodes lose together is lost."
+          description: "No backup was saved, or its check or its copy has failed."
           runbook: docs/operations/alerts.md#kvdnobackup
 
       - alert: KvdCertificateExpires

@@ -95,6 +95,7 @@ def expressions_to_ask(prometheus):
     """Those of the alerts, and those of the dashboard as Grafana would send them."""
     rules = prometheus.rules()
     assert set(rules) == set(alerts_of(RULES.read_text()))
+    del rules["KvdNoNodes"]  # it compares nothing, and has samples only without targets
     dashboard = expressions_of(json.loads(DASHBOARD.read_text()))
     return [always(expression) for expression in rules.values()] + [
         re.sub(r"\$job|\$shards", "kvd", expression).replace("$__rate_interval", "1m")
@@ -106,6 +107,7 @@ def about_members(prometheus):
     """Alerts that are true whatever else this machine does: its disk may really be slow."""
     return prometheus.alerts() & {
         "KvdNoLeader",
+        "KvdNoNodes",
         "KvdNoVoterToSpare",
         "KvdStandbyNotPromoted",
         "KvdVoterAway",
@@ -152,7 +154,7 @@ def test_a_standby_that_waits_is_told(tmp_path):
     """A second node alone does not vote: that would make an even number."""
     with Cluster(tmp_path, nodes=1) as cluster, Prometheus(tmp_path, cluster) as prometheus:
         wait_until(lambda: prometheus.query("count(kvd_leader) == 1"), "the node is watched")
-        assert not about_members(prometheus)
+        assert about_members(prometheus) <= {"KvdNoNodes"}  # from before the first scrape
         joiner = Joiner(tmp_path, "joiner").start(f"--join=127.0.0.1:{cluster.peer_ports[1]}")
         try:
             wait_until(
