@@ -50,7 +50,7 @@ def test_links_lead_somewhere_in_the_debian_package(tmp_path):
     subprocess.run(["cmake", f"-DDESTINATION={manual}", "-P", ROOT / "deploy/debian/docs.cmake"],
                    check=True)
     assert broken_links(tmp_path) == []
-    assert "](../source/proto/kv.proto)" in (manual / "guide/commands.md").read_text()
+    assert "](../source/proto/kv.proto)" in (manual / "operations/upgrade.md").read_text()
     assert (manual / "guide/tour.md").read_text() == (ROOT / "docs/guide/tour.md").read_text()
 
 
