@@ -101,7 +101,8 @@ struct kvctl_args {
     const char *strings[KVCTL_N_OPTIONS];
     int64_t numbers[KVCTL_N_OPTIONS];
     enum kvctl_format format;
-    bool table; /* --output table: text, in columns if the command has some */
+    bool table;        /* --output table: text, in columns if the command has some */
+    bool has_long_ttl; /* an argument is a TTL above KVCTL_DURATION_MAX_MS */
     const char *prefixes[KVCTL_PREFIXES_MAX]; /* each --prefix, in their order */
     size_t n_prefixes;
     struct kvctl_name *names; /* owned; NULL: none */

@@ -61,6 +61,11 @@ static int fail(struct kvctl *kvctl, const struct kv_error *error, bool writes)
     if (error->status == KV_UNAUTHENTICATED) {
         hint_at_password(kvctl);
     }
+    /* The releases up to 0.11.0 refuse such a TTL themselves, with this exit code. */
+    if (error->status == KV_OUT_OF_BOUNDS &&
+        (kvctl->args.has_long_ttl || kvctl->args.numbers[KVCTL_TTL] > KVCTL_DURATION_MAX_MS)) {
+        return KVCTL_USAGE;
+    }
     return kvctl_exit_of(error->status, writes);
 }
 

@@ -27,6 +27,7 @@ static int duration_word(struct kvctl_call *call, size_t i, uint64_t *ret_ms)
                            call->args->command->name,
                            call->args->arguments[i]);
     }
+    call->kvctl->args.has_long_ttl |= ms > KVCTL_DURATION_MAX_MS;
     *ret_ms = (uint64_t)ms;
     return KVCTL_OK;
 }

@@ -78,7 +78,8 @@ def test_only_the_cluster_bounds_a_ttl(kvctl):
     assert int(kvctl("ttl k -o value")) > 2**62
     assert "below 2^63 ms" in kvctl(f"put k v --ttl {2**63}ms", code=1)
     assert kvctl("lock n --ttl 9000000000s -- echo held") == "held\n"
-    assert "OUT_OF_BOUNDS" in kvctl("lease grant 9000000001s", code=4)
+    assert "OUT_OF_BOUNDS" in kvctl("lease grant 9000000001s", code=1)
+    assert "OUT_OF_BOUNDS" in kvctl("lock n --ttl 9000000001s -- true", code=1)
 
 
 def test_hints(kvctl):
