@@ -289,7 +289,10 @@ int kvctl_shell_edit(struct kvctl_shell *shell)
     if (!editor) {
         return code;
     }
-    setlocale(LC_CTYPE, "");
+    /* In the locale C, as in a container, libedit would drop all input but ASCII. */
+    if (!setlocale(LC_CTYPE, "") || strcmp(setlocale(LC_CTYPE, NULL), "C") == 0) {
+        setlocale(LC_CTYPE, "C.UTF-8");
+    }
     outlive_interrupts();
     editor->shell = shell;
     code = open_editor(editor);
