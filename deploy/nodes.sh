@@ -1,7 +1,15 @@
 # Shared by deploy/up and deploy/down: where the local nodes live and which process is whose.
-# shellcheck shell=bash
+# The portable archive has them as kvd-up and kvd-down, so they need no more than BusyBox.
+# shellcheck shell=dash disable=SC2034
 
-ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
+ROOT=$(CDPATH='' cd -- "$HERE/.." && pwd -P)
+if [ -d "$ROOT/lib/kvd" ]; then
+    BUILDS=no UP=kvd-up DOWN=kvd-down DOCS=$ROOT/share/doc/kvd
+    KVD=$ROOT/bin/kvd KVCTL=$ROOT/bin/kvctl
+else
+    BUILDS=yes UP=deploy/up DOWN=deploy/down DOCS=docs
+    KVD=$ROOT/build/release/server/kvd KVCTL=$ROOT/build/release/client/kvctl
+fi
 HOST=127.0.0.1
 # Nodes are ten ports apart: client, peer, http and redis port of a node follow one another.
 PORT_STEP=10
@@ -15,7 +23,22 @@ fail() {
 
 # The absolute path of a directory that may not exist yet.
 absolute() {
-    realpath -m -- "$1"
+    local parent
+    [ -n "$1" ] || fail "--data needs a directory"
+    if [ -e "$1" ] || [ "$1" = . ]; then
+        readlink -f -- "$1"
+        return
+    fi
+    parent=$(absolute "$(dirname -- "$1")")
+    case $(basename -- "$1") in
+    .) printf '%s\n' "$parent" ;;
+    ..) dirname -- "$parent" ;;
+    *) printf '%s/%s\n' "${parent%/}" "$(basename -- "$1")" ;;
+    esac
+}
+
+uptime_s() {
+    cut -d . -f 1 /proc/uptime
 }
 
 node_dir() {
@@ -39,13 +62,11 @@ running_pid() {
     dir=$(node_dir "$1")
     pid=$(cat "$dir/pid" 2>/dev/null) || return 1
     case $pid in '' | *[!0-9]*) return 1 ;; esac
-    [ -r "/proc/$pid/cmdline" ] || return 1
-    while IFS= read -r -d '' argument; do
-        if [ "$argument" = "--data-dir=$dir/data" ] || { [ "$argument" = controller ] && [ "/proc/$pid/cwd" -ef "$dir" ]; }; then
-            # A zombie has ended; its command line is empty, so it does not come here.
-            echo "$pid"
-            return 0
-        fi
-    done <"/proc/$pid/cmdline"
-    return 1
+    argument=--data-dir=$dir/data
+    if [ "$1" = controller ]; then
+        [ "/proc/$pid/cwd" -ef "$dir" ] || return 1
+        argument=controller
+    fi
+    # A zombie has ended; its command line is empty.
+    tr '\0' '\n' <"/proc/$pid/cmdline" | grep -qxF -e "$argument" && echo "$pid"
 } 2>/dev/null

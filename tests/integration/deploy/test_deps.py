@@ -1,6 +1,7 @@
 """deploy/deps: where it takes the backports suite from, and what it says to wrong usage."""
 
 import os
+import shutil
 import subprocess
 
 import pytest
@@ -117,6 +118,47 @@ def test_no_mirror_is_an_error(etc):
     (etc / "apt/sources.list").write_text("deb http://mirror.example/debian bookworm-security main\n")
     result = print_backports(etc)
     assert result.returncode == 1 and "bookworm" in result.stderr and result.stdout == ""
+
+
+# Stand-ins for the programs of other systems. None: it is missing.
+SYSTEMS = {
+    "ubuntu": {"apt-get": 'echo "$*" >"$HOME/changed"', "dpkg-query": "exit 1",
+               "apt-cache": "echo 'libraft-dev | 0.11.3-1 | jammy/universe'"},
+    "fedora": {},
+    "alpine": {"bash": None},
+    "mac": {"uname": "echo Darwin", "readlink": "exit 1"},
+}
+
+
+@pytest.mark.parametrize("system", SYSTEMS)
+@pytest.mark.parametrize("script", ["deploy/up", "deploy/deps", "tests/run"])
+def test_another_system_stays_as_it_is_and_learns_what_works(etc, system, script):
+    (etc / "os-release").write_text("ID=ubuntu\nVERSION_CODENAME=jammy\n")
+    (etc / "apt/sources.list").write_text("deb http://mirror.example/ubuntu jammy main\n")
+    for folder in ("bin", "deploy", "tests"):
+        (etc / folder).mkdir()
+    for name in (script, "deploy/deps", "deploy/nodes.sh", "deploy/unsupported"):
+        shutil.copy(ROOT / name, etc / name)
+    usual = {name: f'exec {shutil.which(name)} "$@"' for name in
+             "awk bash cat dirname grep id mkdir mktemp readlink sed sort tee tr uname".split()}
+    for name, text in {**usual, **SYSTEMS[system]}.items():
+        if text:
+            (etc / "bin" / name).write_text(f"#!/bin/sh\n{text}\n")
+            (etc / "bin" / name).chmod(0o755)
+    before = set(etc.rglob("*"))
+    result = subprocess.run([script], cwd=etc, capture_output=True, text=True,
+                            env={"PATH": etc / "bin", "HOME": etc, "KVD_DEPS_ETC": etc})
+    assert result.returncode == 1 and set(etc.rglob("*")) == before
+    assert "docker compose -f deploy/docker-compose.yml up" in result.stderr
+    assert ("deploy/portable/Dockerfile" in result.stderr) == (system != "mac")
+
+
+def test_autocrlf_leaves_the_scripts_alone(tmp_path):
+    if not (ROOT / ".git").exists():
+        pytest.skip("this tree is no clone")
+    subprocess.run(["git", "-c", "core.autocrlf=true", "checkout-index", f"--prefix={tmp_path}/",
+                    "deploy/deps"], cwd=ROOT, check=True)
+    assert "cmake" in subprocess.check_output([tmp_path / "deploy/deps", "--list"], text=True)
 
 
 def test_unknown_option_is_an_error():
