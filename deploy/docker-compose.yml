@@ -84,6 +84,9 @@ services:
     healthcheck: {disable: true}
     environment:
       KVCTL_ENDPOINTS: node1:4700,node2:4700,node3:4700
+    # The caller's directory. To write there, add --user "$(id -u):$(id -g)" after "run".
+    volumes: [{type: bind, source: "${PWD:-..}", target: /host}]
+    working_dir: /host
 
   prometheus:
     profiles: [monitoring]

@@ -194,7 +194,9 @@ class Compose:
         return next(iter(self.inspect(node)["NetworkSettings"]["Networks"].values()))["IPAddress"]
 
     def healthy(self, *nodes):
-        return all(self.inspect(node)["State"]["Health"]["Status"] == "healthy" for node in nodes)
+        """Runs the image's check now: docker runs it only every five seconds."""
+        return all(self.docker("docker", "exec", self.container(node), "/usr/local/lib/kvd/healthy",
+                               check=False).returncode == 0 for node in nodes)
 
     def endpoints(self, first):
         """For programs of this machine."""
@@ -204,7 +206,10 @@ class Compose:
     def kill(self, node):
         """It stays dead until it is started."""
         self.docker("docker", "update", "--restart=no", self.container(node))
-        self("kill", "-s", "SIGKILL", node)
+        self.docker("docker", "kill", self.container(node))
+
+    def start(self, node):
+        self.docker("docker", "start", self.container(node))
 
     def leader(self, through):
         """The host name of the leader as one node sees it, or None."""
@@ -245,6 +250,11 @@ def test_image_has_the_packages_and_is_small(compose, tmp_path):
     assert size < 60e6
 
 
+def test_docker_finds_the_nodes_healthy(compose):
+    for node in compose.NODES:
+        wait_for("health", lambda: compose.inspect(node)["State"]["Health"]["Status"] == "healthy")
+
+
 def test_write_through_one_read_through_another(compose):
     compose.kvctl("node1", "put", "color", "blue")
     for node in compose.NODES:
@@ -262,6 +272,12 @@ def test_the_first_commands_of_the_readme(compose):
     assert subprocess.check_output([*redis, "set", "greeting", "hello"]) == b"OK\n"
     assert Etcdctl(compose.ports[:1])("get greeting") == "greeting\nhello\n"
     assert compose("run", "--rm", "-T", "kvctl", "get", "greeting").stdout == "hello\n"
+
+
+def test_kvctl_writes_a_file_of_the_host(compose, tmp_path):
+    (tmp_path / "deploy").symlink_to(ROOT / "deploy")
+    type_in(compose, block_of("containers.md", "--user"), cwd=tmp_path)
+    assert (tmp_path / "backup.snap").stat().st_uid == os.getuid()
 
 
 def test_a_sentinel_client_of_the_host_gets_a_published_port(compose):
@@ -387,7 +403,7 @@ def test_leader_is_killed_and_comes_back(compose):
     wait_for("write without the former leader",
              lambda: compose.kvctl(others[0], "put", "color", "green", check=False).returncode == 0)
     assert "green" in compose.kvctl(others[1], "get", "color").stdout
-    compose("start", leader)
+    compose.start(leader)
     wait_for(f"healthy {leader}", lambda: compose.healthy(leader))
     assert "green" in compose.kvctl(leader, "get", "color").stdout
 
@@ -415,7 +431,7 @@ def test_examples_while_the_leader_is_killed(compose, programs, act):
         assert len(killed) == 1
     finally:
         for node in killed:
-            compose("start", node)
+            compose.start(node)
             wait_for("healthy nodes", lambda: compose.healthy(*compose.NODES))
 
 
@@ -458,9 +474,9 @@ def block_of(page, words):
     return next(block for block in BLOCK.findall(text) if words in block)
 
 
-def type_in(compose, text):
+def type_in(compose, text, cwd=ROOT):
     """Only the project is another."""
-    compose.docker("bash", "-ec", text.replace("deploy_", "kvdtest_"), cwd=ROOT,
+    compose.docker("bash", "-ec", text.replace("deploy_", "kvdtest_"), cwd=cwd,
                    env={**compose.environment, "COMPOSE_PROJECT_NAME": "kvdtest"})
 
 
