@@ -13,5 +13,13 @@ if(KV_PROGRAMS)
     install(FILES ../docs/man/kvctl.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
     install(FILES ../docs/man/kvd.yaml.5 DESTINATION ${CMAKE_INSTALL_MANDIR}/man5)
     install(FILES ../docs/man/kvd.8 ../docs/man/kvd-etcd.8 DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
+
+    # Only portable/pack installs this component.
+    add_library(kvhost MODULE portable/host.c)
+    target_link_libraries(kvhost PRIVATE kv_flags PkgConfig::OPENSSL ${CMAKE_DL_LIBS})
+    install(TARGETS kvhost DESTINATION lib/kvd COMPONENT portable EXCLUDE_FROM_ALL)
+    if(TARGET pytest_programs)
+        add_dependencies(pytest_programs kvhost)
+    endif()
 endif()
 kv_install_call("kv_print_prefix_hints()" kvd)

@@ -16,6 +16,7 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <string.h>
+#include <sys/auxv.h>
 #include <unistd.h>
 
 static const char *own_address(const struct kv_config *config)
@@ -190,8 +191,11 @@ void kv_member_restart(char *const *argv)
 {
     char program[PATH_MAX] = "";
 
-    /* By its path: the process would otherwise be named "exe". */
-    if (readlink("/proc/self/exe", program, sizeof program - 1) > 0) {
+    if (getauxval(AT_BASE) == 0) {
+        /* The kernel started the loader as the program, as the portable archive's launcher asks. */
+        execvp(argv[0], argv);
+    } else if (readlink("/proc/self/exe", program, sizeof program - 1) > 0) {
+        /* By its path: the process would otherwise be named "exe". */
         execv(program, argv);
     }
     KV_LOG(ERROR, "kvd", "restart_failed", "error=\"%s\"", strerror(errno));

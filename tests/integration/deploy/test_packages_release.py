@@ -9,8 +9,10 @@ import pytest
 
 import newest
 from debian import own_mirror
+from foreign import Foreign
 from kvcluster import ROOT
 from test_compose import docker, make_base_image  # noqa: F401
+from test_portable import TestAnyArchitecture  # noqa: F401
 
 VERSION = re.search(r"project\(kvd VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[1]
 
@@ -45,7 +47,7 @@ def made(environment, tmp_path_factory):
 
 def test_each_artifact_has_the_version_and_a_checksum(made):
     checked = output("sha256sum", "--check", "SHA256SUMS", cwd=made).splitlines()
-    assert len(checked) == len(list(made.iterdir())) - 1 == 8
+    assert len(checked) == len(list(made.iterdir())) - 1 == 10
     assert all(VERSION in line for line in checked)
 
 
@@ -53,6 +55,18 @@ def test_debian_package(made, tmp_path):
     output("dpkg-deb", "--extract", *made.glob("kvd_*.deb"), tmp_path)
     assert VERSION in output(tmp_path / "usr/bin/kvd", "--version")
     assert (tmp_path / "usr/share/doc/kvd/source/proto/kv.proto").exists()
+
+
+@pytest.fixture(scope="module")
+def host(made, tmp_path_factory):
+    return Foreign(tmp_path_factory.mktemp("root"), *made.glob("*-linux-*"))
+
+
+def test_the_lgpl_libraries_have_their_source(made, host):
+    listed = output("tar", "-t", "-f", made / f"kvd-{VERSION}-library-sources.tar")
+    versions = dict(re.findall(r"(\S+)=(\S+)", (host.folder / "licenses/libraries.tsv").read_text()))
+    for name in ("glibc", "systemd", "raft"):
+        assert f"/{name}_{versions[name]}.dsc" in listed and re.search(rf"/{name}_.*orig", listed)
 
 
 def test_image(made, environment):

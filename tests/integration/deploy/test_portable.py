@@ -1,0 +1,117 @@
+"""The portable archive of this build. test_packages_portable.py has those that users get."""
+
+import csv
+import os
+import pathlib
+import re
+
+import pytest
+
+from ended import SANITIZE
+from foreign import Foreign, obstacle
+from kvcluster import BUILD, ROOT
+from projects import run
+
+
+@pytest.fixture(scope="module")
+def host(tmp_path_factory):
+    if SANITIZE or obstacle():
+        pytest.skip(obstacle() or "a sanitizer's library must be the first one")
+    folder = tmp_path_factory.mktemp("archive")
+    run(ROOT / "deploy/portable/pack", BUILD, run("dpkg", "--print-architecture").strip(), folder)
+    return Foreign(tmp_path_factory.mktemp("root"), *folder.iterdir())
+
+
+class TestAnyArchitecture:
+    def test_the_readme_and_a_moved_folder(self, host):
+        commands = "".join(re.findall(r"^    .*\n", (host.folder / "README").read_text(), re.M))
+        printed = host.run(f"""
+            cp -a "$FOLDER" first; cd first
+            {commands}
+            cd ..; mv first 'the $econd'
+            eval "$(the*/bin/kvd-up | grep '^  export')"
+            kvctl get greeting
+            kvd-down --purge
+            test ! -e 'the $econd/run'""")
+        assert printed.count("\nhello\n") == printed.count("node 3 ended") == 2
+
+    def test_shards_with_tls_and_a_taken_port(self, host):
+        printed = host.run("""
+            eval "$(kvd-up --tls --shards 2 --nodes 1 --data 'new/../my data/' | grep '^  ')"
+            kvd-up --data other 2>&1 || kvd-up --data /bin 2>&1 || kvd-down --data 'my data'""")
+        for words in ("hello\n", "port 4700, which node 1 needs, is taken", "another with --data",
+                      "controller ended", "node 2 ended"):
+            assert words in printed
+
+    def test_host_names_the_cas_of_the_system_and_a_lost_disk(self, host):
+        """A node that rejoins starts its own program again."""
+        printed = host.run("""
+            start() {
+                kvd --node-id=$1 --data-dir=node$1 --rejoin=true --http-listen= --redis-listen= \\
+                    --members=1=node1.test:4711,2=node2.test:4721,3=node3.test:4731 \\
+                    --client-listen=127.0.0.1:47${1}0 --client-address=node$1.test:47${1}0 \\
+                    --peer-listen=127.0.0.1:47${1}1 --tls=require --peer-tls=require \\
+                    --tls-ca=ca.pem --tls-cert=node-node$1.test.pem \\
+                    --tls-key=node-node$1.test.key 2>>node$1.log &
+            }
+            kvctl cert ca
+            for id in 1 2 3; do kvctl cert node node$id.test; start $id; done
+            export KVCTL_ENDPOINTS=node3.test:4730
+            until_true "kvctl --ca ca.pem health"
+            SSL_CERT_FILE=ca.pem kvctl --tls put greeting hello
+            kvctl --tls -t 5s get greeting || echo untrusted
+            for store in /etc/ssl/certs/ca-certificates.crt \\
+                /etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem; do
+                mkdir -p ${store%/*}; cp ca.pem $store
+                kvctl --tls get greeting
+                rm $store
+            done
+            kill -9 $!; wait $! || rm -r node3
+            start 3
+            until_true "kvctl --ca ca.pem health"
+            kvctl --ca ca.pem get greeting
+            grep -c 'kvd rejoining' node3.log""")
+        assert printed.split()[-5:] == ["untrusted", "hello", "hello", "hello", "1"]
+
+    def test_each_library_has_its_version_and_terms(self, host):
+        licenses = host.folder / "licenses"
+        lines = (licenses / "libraries.tsv").read_text().splitlines()
+        rows = list(csv.DictReader(lines, delimiter="\t"))
+        shared = {path.name for path in host.folder.glob("lib/kvd/*.so.*")}
+        static = re.findall(r"find_library\(\w+ (\S+)",
+                            (ROOT / "cmake/KvDependencies.cmake").read_text())
+        assert {row["file"] for row in rows} == {*shared, *static}
+        for row in rows:
+            terms = (licenses / row["package"]).read_text()
+            assert row["version"][0].isdigit() and "copyright" in terms.lower()
+            for name in re.findall(r"common-licenses/[\w.-]*\w", terms):
+                assert (licenses / name).exists()
+
+    def test_the_units_start_files_of_the_archive(self, host):
+        units = "".join(path.read_text() for path in host.folder.glob("lib/systemd/system/*"))
+        programs = re.findall(r"^ExecStart=(\S+)", units, re.M)
+        assert "/opt/kvd/bin/kvd" in programs
+        for program in programs:
+            assert (host.folder / pathlib.Path(program).relative_to("/opt/kvd")).exists()
+
+
+def test_processes_have_their_names_and_children_inherit_nothing(host):
+    printed = host.run("""
+        kvd-up --nodes 1 --data . >up.log
+        cat /proc/$(pidof kvd)/comm
+        kvctl lock job -- sh -c 'cat /proc/$PPID/comm'
+        sh -c env >outer
+        kvctl lock job -- env | grep -vxFf outer | grep -vE '^(KV_|SHLVL=|_=)' || echo same""")
+    assert printed.split() == ["kvd", "kvctl", "same"]
+
+
+def test_the_shell_takes_utf8_on_a_host_without_locales(host):
+    keyboard, terminal = os.openpty()
+    os.write(keyboard, "put city Zürich\nexit\n".encode())
+    printed = host.run("""
+        kvd-up --nodes 1 --data . >up.log
+        kvctl shell >&0
+        kvctl get city""", stdin=terminal)
+    os.close(keyboard)
+    os.close(terminal)
+    assert printed == "Zürich\n"
