@@ -6,7 +6,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: kvd
-  labels: {app.kubernetes.io/name: kvd}
+  labels: {"app.kubernetes.io/name":"kvd"}
 spec:
   maxUnavailable: 1
   selector:
@@ -19,12 +19,12 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: kvd-cluster
-  labels: {app.kubernetes.io/name: kvd}
+  labels: {"app.kubernetes.io/name":"kvd"}
 data:
   REPLICAS: "3"
   TLS: "off"
   USERS: "false"
-  POD: "17c7736088f57c08"
+  POD: "b2d4f5c80beaa206"
 ---
 # Source: kvd/templates/services.yaml
 # Gives each pod a name in DNS. Pods must find each other before they are ready.
@@ -32,7 +32,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: kvd-peers
-  labels: {app.kubernetes.io/name: kvd}
+  labels: {"app.kubernetes.io/name":"kvd"}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -48,7 +48,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: kvd
-  labels: {app.kubernetes.io/name: kvd}
+  labels: {"app.kubernetes.io/name":"kvd"}
 spec:
   selector: {app.kubernetes.io/name: kvd}
   ports:
@@ -60,7 +60,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: kvd
-  labels: {app.kubernetes.io/name: kvd}
+  labels: {"app.kubernetes.io/name":"kvd"}
 spec:
   serviceName: kvd-peers
   replicas: 3
@@ -70,20 +70,20 @@ spec:
     matchLabels: {app.kubernetes.io/name: kvd}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: kvd}
+      labels: {"app.kubernetes.io/name":"kvd"}
     spec:
       # The Services would set variables that begin with KVD_, like the options.
       enableServiceLinks: false
       automountServiceAccountToken: false
       securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
         runAsNonRoot: true
         runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        # Otherwise each start would make the files writable for the group.
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
-      terminationGracePeriodSeconds: 30
+        seccompProfile:
+          type: RuntimeDefault
+      terminationGracePeriodSeconds: 35
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -109,8 +109,8 @@ spec:
             capabilities:
               drop: [ALL]
           resources:
-            requests: {cpu: 500m, memory: 1Gi}
-            limits: {memory: 1Gi}
+            requests: {"cpu":"500m","memory":"1Gi"}
+            limits: {"memory":"1Gi"}
           command:
             - sh
             - -c
@@ -232,11 +232,17 @@ spec:
             successThreshold: 3
             # An election does not take the pods out of the Service.
             failureThreshold: 3
+          # The node serves until the proxies have taken its pod out of the Services.
+          lifecycle:
+            preStop:
+              exec:
+                command: [sleep, "5"]
           volumeMounts:
             - {name: data, mountPath: /var/lib/kvd}
   volumeClaimTemplates:
     - metadata:
         name: data
+        # Kubernetes allows no change of them.
         labels: {app.kubernetes.io/name: kvd}
       spec:
         accessModes: [ReadWriteOnce]

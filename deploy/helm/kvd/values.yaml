@@ -24,6 +24,8 @@ image:
 # from the memory. The Jobs that back up and restore get the same, because they load all data.
 cpu: 500m
 memory: 1Gi
+# Further requests and limits of every container, for example {limits: {cpu: 2}}.
+resources: {}
 
 # The volume of each node. Kubernetes allows no later change of these values.
 storage:
@@ -31,14 +33,28 @@ storage:
   # Empty: the default StorageClass.
   className: ""
 
+# The Service for clients. It also takes loadBalancerClass and externalTrafficPolicy.
+service:
+  # Empty is ClusterIP. NodePort and LoadBalancer need users, client certificates or source ranges.
+  type: ""
+  annotations: {}
+  loadBalancerSourceRanges: []
+
+# A node serves for this long after the deletion of its pod, while the proxies take it out.
+preStopSleepSeconds: 5
+
 # Opens port 26379, which answers as a Redis Sentinel. StackExchange.Redis needs it to fail over.
 sentinel: false
 
 # Further options of kvd, for example {log-level: debug}.
 options: {}
 
+# Settings of the cluster, for example {history-age: 1h}. A Job applies them, and restarts no node.
+# A setting that you remove here keeps its value.
+settings: {}
+
 tls:
-  # A Secret with tls.crt, tls.key and ca.crt turns on TLS for clients and between the nodes.
+  # A Secret with tls.crt and tls.key turns on TLS for clients and between the nodes.
   secret: ""
   # Or cert-manager issues the Secret NAME-tls.
   certManager:
@@ -49,29 +65,50 @@ tls:
     dnsNames: []
   # "allow" also serves plain connections. It is the step between no TLS and "require".
   mode: require
+  # The Secret or the ConfigMap with the CAs, and the key in it. Empty: the certificate's Secret.
+  caSecret: ""
+  caConfigMap: ""
+  caKey: ca.crt
+  # Refuses clients without a certificate of these CAs.
+  requireClientCert: false
+  # A Secret with tls.crt and tls.key, which the Jobs, the controllers and Prometheus then present.
+  # Empty: cert-manager issues the Secret NAME-client-tls.
+  clientSecret: ""
 
 # A Secret with the key "password". A new cluster begins with users on, and with this password for
 # root. More than one node then need TLS.
 rootPasswordSecret: ""
 
 backup:
-  # An existing PersistentVolumeClaim turns on the CronJob.
+  # Each of claim and remote turns on the CronJob.
+  # An existing PersistentVolumeClaim. It holds the newest `keep` backups, without encryption.
   claim: ""
+  # A path of rclone for this release alone, such as store:BUCKET/orders. It gets each backup.
+  remote: ""
+  # The public keys of age that the copies are encrypted for. [none]: no encryption.
+  recipients: []
+  # A Secret with variables for rclone, such as RCLONE_CONFIG_STORE_TYPE. A restore uses it too.
+  rcloneSecret: ""
   schedule: "0 * * * *"
   keep: 48
   # With true, the backups hold no deleted or replaced value.
   noHistory: false
 
 restore:
-  # The PersistentVolumeClaim with the backups. While it is set, the release only restores.
+  # The PersistentVolumeClaim or the path of rclone with the backups. While one of them is set, the
+  # release only restores.
   claim: ""
-  # A file in that volume, or the folder of a set of shards. Empty: the newest backup.
+  remote: ""
+  # For a remote: a Secret whose key "identity" is the private key of age.
+  identitySecret: ""
+  # A backup's file, or the folder of a set of shards. Empty: the newest backup.
   path: ""
 
 # For the Prometheus Operator.
 monitoring:
   podMonitor: false
-  # The alerts cover all clusters that a Prometheus scrapes: enable them in one release.
+  # The alerts cover all clusters that a Prometheus scrapes: enable them in one release. In the
+  # others, "own" adds only the alert that this release has no running pod.
   prometheusRule: false
   # The labels by which your Prometheus selects these objects.
   labels: {}
@@ -93,7 +130,23 @@ spread:
   # Evenly over three or more zones.
   zones: preferred
 
-# For the nodes and the Jobs.
+# For all objects and pods, but not for the nodes' claims. The chart's own labels win.
+commonLabels: {}
+
+# The rest is for all pods: the nodes, the Jobs and the controllers.
+serviceAccount:
+  # The hook then has a second account, whose name ends in -prepare.
+  create: false
+  # Empty: the name of the objects with create, and else the default account.
+  name: ""
+  annotations: {}
+# Each field replaces the chart's, where runAsUser, runAsGroup and fsGroup are 10001.
+podSecurityContext: {}
+# Leaves out these three ids, so that OpenShift assigns them.
+openshift: false
+extraVolumes: []
+extraVolumeMounts: []
+podLabels: {}
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""

@@ -1,26 +1,31 @@
 """The Helm chart and the plain manifests, with a real API server and its controllers."""
 
-import contextlib
 import itertools
 import json
-import pathlib
 import re
 import subprocess
 
 import namespaces
 import pytest
 import yaml
-from certs import Authority
-from control_plane import CHART, PATIENCE_S, ControlPlane, Namespace
+from chart import IMAGE, LOCAL, PASSWORD, Release, render, specs
+from control_plane import CHART, ControlPlane, Namespace
 from kubelet import Kubelet
-from kvcluster import KVCTL, LONG, ROOT, wait_until
+from kvcluster import KVCTL, LONG, ROOT
+from monitoring import PROMTOOL
+from released import ELEVENTH, TENTH
+from s3 import S3, age_key
 
 MANIFESTS = ROOT / "deploy" / "kubernetes"
-RELEASED = "1e0d0cec"
-IMAGE = "--set=image.repository=kvd"
 APPLY = ("apply", "--validate=strict", "--warnings-as-errors")
-PASSWORD = "a $word of 'root'"
 SECURE = "tls.secret=tls,rootPasswordSecret=root"
+CERTIFICATES = "tls.requireClientCert=true,tls.clientSecret=client"
+PLATFORM = (
+    r"commonLabels.team=shop,commonLabels.app\.kubernetes\.io/part-of=mall,podLabels.tier=data,"
+    "service.type=LoadBalancer,service.annotations.scope=internal,serviceAccount.create=true,"
+    "resources.limits.cpu=3,podSecurityContext.runAsUser=2000,podSecurityContext.fsGroup=3000,"
+    "extraVolumes[0].name=audit,extraVolumes[0].emptyDir.sizeLimit=1Gi,"
+    "extraVolumeMounts[0].name=audit,extraVolumeMounts[0].mountPath=/audit")
 NUMBERS = itertools.count()
 long = pytest.mark.skipif(not LONG, reason="only with tests/run --long")
 
@@ -36,15 +41,6 @@ def namespace(plane):
     return Namespace(plane, f"orders{next(NUMBERS)}")
 
 
-def render(namespace, values, name="kvd", chart=CHART):
-    text = namespace.helm("template", name, chart, IMAGE, f"--set={values}")
-    return [each for each in yaml.safe_load_all(text) if each]
-
-
-def specs(objects, kind):
-    return [each["spec"] for each in objects if each["kind"] == kind]
-
-
 def templates(objects):
     jobs = [each["jobTemplate"]["spec"] for each in specs(objects, "CronJob")]
     rest = [each for kind in ("StatefulSet", "Deployment", "Job") for each in specs(objects, kind)]
@@ -55,7 +51,8 @@ def templates(objects):
 
 EVERYTHING = (
     "replicas=5,tls.certManager.enabled=true,rootPasswordSecret=root,backup.claim=backups,"
-    "backup.noHistory=true,sentinel=true,"
+    f"backup.noHistory=true,sentinel=true,{PLATFORM},tls.requireClientCert=true,settings.voters=3,"
+    "backup.remote=store:b,backup.recipients={none},backup.rcloneSecret=s3,"
     "monitoring.podMonitor=true,monitoring.prometheusRule=true,monitoring.loginSecret=login,"
     "monitoring.labels.release=stack,networkPolicy.enabled=true,"
     "networkPolicy.monitoring[0].namespaceSelector.matchLabels.team=ops,spread.zones=required,"
@@ -63,19 +60,21 @@ EVERYTHING = (
     "nodeSelector.disk=ssd,tolerations[0].operator=Exists,podAnnotations.a=b,"
     "priorityClassName=system-cluster-critical,options.max-connections=1000000")
 VARIANTS = {
-    "one": ("replicas=1,rootPasswordSecret=root", "ConfigMap StatefulSet"),
+    "one": ("replicas=1,rootPasswordSecret=root,openshift=true", "ConfigMap StatefulSet"),
     "secret": ("tls.secret=tls,tls.mode=allow,monitoring.podMonitor=true",
                "ConfigMap StatefulSet PodMonitor"),
     "issuer": ("tls.certManager.enabled=true,tls.certManager.issuerRef.name=ca,"
                "tls.certManager.dnsNames={*.example}", "ConfigMap StatefulSet Certificate"),
-    "restore": ("restore.claim=backups,backup.claim=backups", "PersistentVolumeClaim"),
+    "restore": (f"restore.claim=backups,backup.claim=backups,{SECURE},{PLATFORM}",
+                "PersistentVolumeClaim ServiceAccount"),
     "everything-with-the-longest-of-names": (
         EVERYTHING,
-        "ConfigMap StatefulSet Certificate Issuer CronJob PodMonitor PrometheusRule NetworkPolicy"),
+        "ConfigMap StatefulSet Certificate Issuer CronJob PodMonitor PrometheusRule NetworkPolicy "
+        "ServiceAccount"),
     "shards-and-all-with-longest-of-names": (
         f"{EVERYTHING},shards=3",
         "ConfigMap StatefulSet Certificate Issuer CronJob PodMonitor PrometheusRule NetworkPolicy "
-        "Deployment"),
+        "ServiceAccount Deployment"),
 }
 
 
@@ -83,6 +82,14 @@ def test_the_chart_has_the_version_of_the_project():
     version = re.search(r"project\(kvd VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[1]
     chart = yaml.safe_load((CHART / "Chart.yaml").read_text())
     assert chart["version"] == chart["appVersion"] == version
+
+
+def test_the_schema_has_each_setting_that_kvd_does_not_maintain():
+    table = (ROOT / "server/machine/state/settings.c").read_text()
+    maintained = "last-backup epoch data-room memory-room etcd-value-limit history-share".split()
+    schema = json.loads((CHART / "values.schema.json").read_text())
+    names = schema["properties"]["settings"]["propertyNames"]["enum"]
+    assert sorted(names + maintained) == sorted(re.findall(r'^    {"([-a-z]+)",', table, re.M))
 
 
 def test_the_plain_manifests_are_current(plane):
@@ -94,7 +101,39 @@ def test_the_package_has_the_alerts(namespace, tmp_path):
     namespace.helm("package", CHART, f"--destination={tmp_path}")
     objects = render(namespace, EVERYTHING, chart=next(tmp_path.glob("kvd-*.tgz")))
     rules = yaml.safe_load((ROOT / "deploy/prometheus/kvd.rules.yml").read_text())
-    assert specs(objects, "PrometheusRule") == [rules]
+    (packaged,) = specs(objects, "PrometheusRule")
+    pairs = zip(packaged["groups"][0]["rules"], rules["groups"][0]["rules"], strict=True)
+    assert [ours["alert"] for ours, theirs in pairs if ours != theirs] == ["KvdNoNodes"]
+
+
+@pytest.mark.parametrize("scope, others", [("true", ["kvd/gone/kvd"]), ("own", [])])
+def test_a_shard_whose_pods_never_ran_raises_an_alert(namespace, tmp_path, scope, others):
+    values = f"shards=2,monitoring.podMonitor=true,monitoring.prometheusRule={scope}"
+    (rules,) = specs(render(namespace, values), "PrometheusRule")
+    job = f"kvd/{namespace.name}/kvd"
+    (tmp_path / "rules").write_text(json.dumps(rules))
+    (tmp_path / "test").write_text(json.dumps({"rule_files": ["rules"], "tests": [{
+        "interval": "1m",
+        "input_series": [{"series": f'up{{job="{job}"}}', "values": "1x10"},
+                         {"series": 'up{job="kvd/gone/kvd"}', "values": "1 stale"}],
+        "promql_expr_test": [{
+            "expr": 'count by (job) (ALERTS{alertname="KvdNoNodes", alertstate="firing"})',
+            "eval_time": "10m",
+            "exp_samples": [{"labels": f'{{job="{each}"}}', "value": 1}
+                            for each in (f"{job}-s2", *others)]}]}]}))
+    namespace.plane.run(PROMTOOL, "test", "rules", tmp_path / "test")
+
+
+def check_platform_values(objects):
+    assert all(each["metadata"]["labels"]["team"] == "shop" for each in objects)
+    for pod in templates(objects):
+        (container,) = pod["spec"]["containers"]
+        assert pod["metadata"]["labels"].items() >= {("team", "shop"), ("tier", "data")}
+        assert pod["spec"]["serviceAccountName"]
+        assert pod["spec"]["securityContext"]["runAsUser"] == 2000
+        assert container["resources"]["limits"]["cpu"] == 3
+        assert {"name": "audit", "mountPath": "/audit"} in container["volumeMounts"]
+        assert ("'path': 'tls.key'" in str(pod)) == (container["name"] == "kvd")
 
 
 @pytest.mark.parametrize("name", VARIANTS)
@@ -103,7 +142,12 @@ def test_a_variant_is_accepted_and_its_pods_are_restricted(namespace, name):
     objects = render(namespace, values, name)
     assert {each["kind"] for each in objects} == {"Service", "PodDisruptionBudget", "Job",
                                                   *kinds.split()}
-    namespace.kubectl(*APPLY, "--dry-run=server", "-f-", input=yaml.safe_dump_all(objects))
+    namespace.kubectl(*APPLY, "--dry-run=server", "-f-", input="".join(map(json.dumps, objects)))
+    if PLATFORM in values:
+        check_platform_values(objects)
+    for each in objects:
+        if each["kind"] == "ServiceAccount":
+            namespace.plane.create(f"{namespace.path}/serviceaccounts", each)
     for number, pod in enumerate(templates(objects)):
         pod["metadata"]["name"] = f"pod{number}"
         (container,) = pod["spec"]["containers"]
@@ -148,103 +192,24 @@ def test_the_network_policy_without_clients_admits_only_nodes_and_jobs(namespace
     ("networkPolicy.enabled=true,monitoring.podMonitor=true", "would block Prometheus"),
     ("restore.path=a.snap", "needs restore.claim"),
     ("options.data-dir=/tmp", "options.data-dir is managed by the chart"),
+    ("tls.secret=tls,tls.requireClientCert=true", "set tls.clientSecret"),
+    (f"tls.secret=tls,tls.mode=allow,{CERTIFICATES}", "tls.mode=require"),
+    ("service.type=LoadBalancer", "would open all data"),
+    ("resources.limits.cpu=0.4", "which is 500m"),
+    ("resources.limits.memory=2Gi", "the values memory and cpu"),
+    (r"podLabels.app\.kubernetes\.io/name=kvd", "the Services select nodes"),
+    ("extraVolumes[0].name=data", "choose another name"),
+    ("extraVolumeMounts[0].name=audit", "add it to extraVolumes"),
+    ("settings.history=1h", "history-age"),
+    ("backup.remote=store:b,backup.rcloneSecret=s3", "needs backup.recipients"),
+    (f"backup.claim=b,backup.recipients={{age1{'q' * 58}}}", "only the copies are encrypted"),
+    ("restore.remote=store:b", "needs backup.rcloneSecret"),
 ])
 def test_wrong_values_are_refused(plane, values, complaint):
     assert complaint in plane.run("helm", "template", CHART, IMAGE, f"--set={values}", fails=True)
 
 
 # ---------------------------------------------------------------- pods
-
-
-class Release:
-    """The release "kvd", with the Secrets "tls" and "root" and the claim "backups" at hand."""
-
-    def __init__(self, kubelet):
-        self.kubelet, self.namespace = kubelet, kubelet.namespace
-        self.service = f"kvd.{self.namespace.name}.svc"
-        self.written = []
-        self.ca = Authority(kubelet.folder)
-        # The names that the chart would ask of cert-manager.
-        (wanted,) = specs(render(self.namespace, VARIANTS["issuer"][0] + ",shards=3"),
-                          "Certificate")
-        leaf = self.ca.node(hosts=wanted["dnsNames"])
-        files = {"tls.crt": leaf.cert, "tls.key": leaf.key, "ca.crt": self.ca.cert}
-        self.namespace.create("secrets", "tls", stringData={
-            key: pathlib.Path(path).read_text() for key, path in files.items()})
-        self.namespace.create("secrets", "root", stringData={"password": PASSWORD})
-        self.namespace.create("persistentvolumeclaims", "backups", spec={
-            "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}})
-
-    def install(self, values, *words, **keywords):
-        return self.namespace.helm("install", "kvd", CHART, IMAGE, f"--set={values}", *words,
-                                   "--set=options.wal-segment-size=20MiB", **keywords)
-
-    def upgrade(self, values, *words, **keywords):
-        return self.namespace.helm("upgrade", "kvd", CHART, "--reuse-values", f"--set={values}",
-                                   *words, **keywords)
-
-    def uninstall(self):
-        self.namespace.helm("uninstall", "kvd")
-        self.wait(lambda: not self.nodes(), "the pods have ended")
-
-    def wait(self, condition, what):
-        return wait_until(condition, f"{what}: see {self.kubelet.folder}", PATIENCE_S)
-
-    def nodes(self):
-        return [pod for _, pod in sorted(self.kubelet.pods.items()) if pod.ports]
-
-    def last(self, name):
-        """The newest pod whose name begins so, when its container has ended once."""
-        def find():
-            pods = [pod for pod in self.kubelet.history if pod.name.startswith(name)]
-            return pods and pods[-1].exit_codes and pods[-1]
-
-        return self.wait(find, f"{name} has ended")
-
-    def kvctl(self, *words, ordinal=0):
-        result = self.nodes()[ordinal].exec("kvctl", "--timeout=60s", *words)
-        assert result.returncode == 0, result.stderr
-        return result.stdout
-
-    def settle(self, size, without=()):
-        """Waits until exactly the pods are the voters. Each has all writes, and one more works."""
-        def is_settled():
-            nodes = self.nodes()
-            if len(nodes) != size or any(pod in without or not pod.is_ready for pod in nodes):
-                return False
-            members = json.loads(self.kvctl("member", "list", "--json"))
-            return sorted((each["peer_address"], each["role"], each["reachable"])
-                          for each in members) == [(f"{pod.name}.kvd-peers:4701", "voter", True)
-                                                   for pod in nodes]
-
-        self.wait(is_settled, f"{size} voters")
-        self.written.append(f"step/{next(NUMBERS):03}")
-        self.kvctl("put", self.written[-1], "done")
-        for ordinal in range(size):
-            listed = self.kvctl("range", "--prefix=step/", ordinal=ordinal)
-            assert re.findall(r"step/\d+", listed) == self.written
-
-    @contextlib.contextmanager
-    def replacing(self, *ordinals):
-        """The block causes new pods in the place of these."""
-        nodes = self.nodes()
-        yield
-        self.settle(len(nodes), without=[nodes[ordinal] for ordinal in ordinals])
-
-    def lose_volume(self, ordinal):
-        with self.replacing(ordinal):
-            # A claim is protected only for a pod that has a host, so it goes first here.
-            self.namespace.kubectl("delete", f"pvc/data-kvd-{ordinal}")
-            self.namespace.kubectl("delete", "--wait=false", f"pod/kvd-{ordinal}")
-
-    def lose_host(self, name):
-        self.kubelet.pending.add(name)
-        self.namespace.kubectl("delete", "--wait=false", f"pod/{name}")
-        self.wait(lambda: name not in self.kubelet.pods, f"{name} has ended")
-
-    def restart_all(self):
-        with self.replacing(*range(len(self.nodes()))):
-            self.namespace.kubectl("delete", "--wait=false", "pods", "-lapp.kubernetes.io/name=kvd")
 
 
 @pytest.fixture
@@ -255,13 +220,32 @@ def release(namespace, tmp_path):
         yield Release(kubelet)
 
 
+@pytest.fixture
+def s3(tmp_path):
+    with S3(tmp_path) as server:
+        yield server
+
+
+def offsite_values(release, s3):
+    """Makes the Secrets. Returns the values that copy backups to the server, and restore them."""
+    variables = dict(s3.variables)
+    remote = variables.pop("KVD_BACKUP_REMOTE")
+    release.kubelet.forwarded.append(s3.address)
+    identity = release.kubelet.folder / "identity"
+    recipient = age_key(identity)
+    release.namespace.create("secrets", "s3", stringData=variables)
+    release.namespace.create("secrets", "age", stringData={"identity": identity.read_text()})
+    return (f"backup.remote={remote},backup.recipients={{{recipient}}},backup.rcloneSecret=s3",
+            f"restore.remote={remote},restore.identitySecret=age,backup.rcloneSecret=s3")
+
+
 def check_clients(release, is_secure):
-    client, host, ca = release.kubelet.client, release.service, release.ca.cert
+    client, host = release.kubelet.client, release.service
     scheme = "https" if is_secure else "http"
     redis = ["redis-cli", "-h", host, "-p", "4703"]
-    login = ["--cacert", ca, "--user", f"root:{PASSWORD}"] if is_secure else []
+    login = [*release.tls, "--user", f"root:{PASSWORD}"] if is_secure else []
     if is_secure:
-        redis += ["--tls", "--cacert", ca]
+        redis += ["--tls", *release.tls]
         assert "NOAUTH" in client(*redis, "get", "color")
         redis += ["--user", "root", "--pass", PASSWORD]
     assert client(*redis, "set", "color", "blue") == "OK\n"
@@ -278,9 +262,7 @@ def check_clients(release, is_secure):
 
 
 def back_up_and_restore(release, values):
-    release.namespace.kubectl("create", "job", "now", "--from=cronjob/kvd-backup")
-    backup = release.last("now")
-    assert backup.exit_codes == [0], backup.log.read_text()
+    release.back_up()
     release.kvctl("put", "step/999", "after the backup")
     assert "needs a new release" in release.upgrade("restore.claim=backups", fails=True)
     release.uninstall()
@@ -288,18 +270,15 @@ def back_up_and_restore(release, values):
     assert "the former cluster" in release.install("restore.claim=backups", fails=True)
     release.namespace.kubectl("delete", "pvc", "-lapp.kubernetes.io/name=kvd")
     release.install(f"{values},restore.claim=backups")
-    release.namespace.kubectl("wait", "--for=condition=complete", f"--timeout={PATIENCE_S}s",
-                              "job/kvd-restore")
+    release.wait_for_jobs()
     release.upgrade("restore.claim=,restore.path=")
     release.settle(3)
 
 
-def test_a_new_cluster_is_one_redis_and_can_have_a_sentinel_port(release):
+def check_one_redis_with_sentinel_port(release):
     def ask(host, port, *words):
         return release.kubelet.client("redis-cli", "-h", host, "-p", port, *words)
 
-    release.install("replicas=3,sentinel=true")
-    release.settle(3)
     infos = [ask(pod.address, "4703", "info", "server") for pod in release.nodes()]
     assert len({re.search(r"run_id:(\w+)", info)[1] for info in infos}) == 1
     assert "redis_mode:sentinel" in ask(release.service, "26379", "info", "server")
@@ -309,7 +288,8 @@ def test_a_new_cluster_is_one_redis_and_can_have_a_sentinel_port(release):
 
 @pytest.mark.parametrize("is_secure", [True, pytest.param(False, marks=long)])
 def test_a_cluster_grows_shrinks_and_is_restored(release, is_secure):
-    values = "backup.claim=backups," + (SECURE if is_secure else "tls.secret=")
+    secure = f"rootPasswordSecret=root,{CERTIFICATES},tls.secret=chain,tls.caKey=tls.crt"
+    values = "backup.claim=backups," + (secure if is_secure else "tls.secret=")
     release.install(f"{values},replicas=1")
     release.settle(1)
     (first,) = release.nodes()
@@ -345,8 +325,9 @@ def test_an_upgrade_does_not_take_the_quorum(release):
         release.kvctl("put", "color", "blue")
         assert release.nodes() == nodes
 
-    release.install("replicas=3")
+    release.install("replicas=3,sentinel=true")
     release.settle(3)
+    check_one_redis_with_sentinel_port(release)
     with release.replacing(0, 1, 2):
         lose_host("kvd-0")
         check_refusal("memory=2Gi")
@@ -368,18 +349,20 @@ def test_an_upgrade_does_not_take_the_quorum(release):
             release.upgrade(f"memory={memory}")
 
 
-def test_shards_grow_shrink_and_are_restored(release):
-    values = f"replicas=1,shards=2,backup.claim=backups,{SECURE}"
+@pytest.mark.parametrize("source", ["claim", pytest.param("remote", marks=long)])
+def test_shards_grow_shrink_and_are_restored(release, request, source):
+    values = (f"replicas=1,shards=2,backup.claim=backups,{SECURE},{CERTIFICATES},openshift=true,"
+              "settings.data-limit=100MiB,tls.secret=chain,tls.caSecret=tls")
+    restore = "restore.claim=backups"
+    if source == "remote":
+        copy, restore = offsite_values(release, request.getfixturevalue("s3"))
+        values += f",{copy}"
     keys = [f"key{n}" for n in range(10)]
     redis = ["redis-cli", "-c", "-h", f"kvd-shards.{release.namespace.name}.svc", "-p", "4703",
-             "--tls", "--cacert", release.ca.cert, "--user", "root", "--pass", PASSWORD]
-
-    def wait_for_jobs():
-        release.namespace.kubectl("wait", "--for=condition=complete", f"--timeout={PATIENCE_S}s",
-                                  "jobs", "-lapp.kubernetes.io/name")
+             "--tls", *release.tls, "--user", "root", "--pass", PASSWORD]
 
     def check(shards):
-        wait_for_jobs()
+        release.wait_for_jobs()
         release.wait(lambda: len(release.nodes()) == shards, f"{shards} pods")
         assert [release.kubelet.client(*redis, "get", key).strip() for key in keys] == keys
         assert f"cluster_size:{shards}" in release.kubelet.client(*redis, "cluster", "info")
@@ -387,11 +370,13 @@ def test_shards_grow_shrink_and_are_restored(release):
         assert '"broken_links":[],"linked":true' in listed
 
     release.install(values)
-    wait_for_jobs()
+    release.wait_for_jobs()
     for key in keys:
         release.kvctl("put", key, key)
     release.upgrade("shards=3")
     check(3)
+    assert release.setting("data-limit", "--shard=3") == str(100 << 20)
+    assert all(pod.user["runAsUser"] == 1000680000 for pod in release.kubelet.history)
     controllers = [pod for pod in release.kubelet.history if "controller" in pod.name]
     assert len(controllers) == 2
     release.wait(lambda: all("shard 3: node 1 leads" in pod.log.read_text() for pod in controllers),
@@ -403,14 +388,13 @@ def test_shards_grow_shrink_and_are_restored(release):
     check(2)
     if not LONG:
         return
-    release.namespace.kubectl("create", "job", "now", "--from=cronjob/kvd-backup")
-    assert release.last("now").exit_codes == [0]
+    release.back_up()
     release.uninstall()
     assert "of a further shard" in release.install(values, fails=True)
     release.namespace.kubectl("delete", "pvc", "-lapp.kubernetes.io/name")
-    notes = release.install(f"{values},restore.claim=backups")
-    wait_for_jobs()
-    release.upgrade("restore.claim=,restore.path=")
+    notes = release.install(f"{values},{restore}")
+    release.wait_for_jobs()
+    release.upgrade(re.search(r"--set (.*)", notes)[1])
     release.wait(lambda: [pod.is_ready for pod in release.nodes()] == [True] * 2, "both are ready")
     release.kvctl(*re.search(r"kvctl (shard repair .*)", notes)[1].split())
     check(2)
@@ -425,16 +409,68 @@ def test_a_release_becomes_shard_1(release):
         assert "init, report and on first" in release.last("kvd-prepare").log.read_text()
         release.kvctl("shard", step)
     release.upgrade("shards=2")
-    release.namespace.kubectl("wait", "--for=condition=complete", f"--timeout={PATIENCE_S}s",
-                              "jobs", "--all")
+    release.wait_for_jobs()
     assert release.kvctl("get", release.written[0], ordinal=1) == "done\n"
+
+
+def lose_all_but_the_key(release, s3, restore):
+    def backup_age_s():
+        return float(re.search(r"^kvd_backup_age_seconds (.*)", release.scrape(), re.M)[1])
+
+    s3.stop()
+    assert "rclone cannot" in release.back_up(fails=True)
+    assert backup_age_s() == float("inf")  # which raises KvdNoBackup
+    s3.start()
+    release.back_up()
+    release.wait(lambda: backup_age_s() < 3600, "the copy counts")
+    assert {path.read_bytes()[:14] for path in s3.objects().values()} == {b"age-encryption"}
+    release.uninstall()
+    release.namespace.kubectl("delete", "pvc", "--all")
+    release.namespace.create("secrets", "new", stringData={"password": "the former one is lost"})
+    notes = release.install(f"replicas=1,rootPasswordSecret=new,{restore}")
+    release.wait_for_jobs()
+    release.upgrade(re.search(r"--set (.*)", notes)[1])
+    release.wait(lambda: any(pod.is_ready for pod in release.nodes()), "the node is ready")
+    release.kvctl(LOCAL, "user", "set", "root", "--new-password-file=/run/kvd/password")
+    release.settle(1)
+
+
+def test_a_release_of_the_former_chart_gets_the_new_values(release, s3, tmp_path):
+    archive = subprocess.check_output(["git", "archive", ELEVENTH.commit, "deploy"], cwd=ROOT)
+    subprocess.run(["tar", "-x"], input=archive, cwd=tmp_path, check=True)
+    size = 3 if LONG else 1
+    release.install(f"replicas={size},{SECURE},monitoring.podMonitor=true,"
+                    "monitoring.loginSecret=root", chart=tmp_path / "deploy/helm/kvd")
+    release.settle(size)
+    with release.replacing(*range(size)):
+        release.upgrade("backup.claim=backups")  # all newer values are absent
+    assert "has no ca.crt" in release.upgrade("tls.secret=chain", fails=True)
+    assert "also change" in release.upgrade("podSecurityContext.runAsUser=2000", fails=True)
+
+    copy, restore = offsite_values(release, s3)
+    former = release.nodes()
+    with release.replacing(*range(size)):
+        release.upgrade(f"{PLATFORM},{CERTIFICATES},{copy},backup.claim=,preStopSleepSeconds=0,"
+                        "tls.secret=chain,tls.caConfigMap=trust,tls.caKey=bundle.pem,"
+                        "options.audit-log=/audit/log,settings.cache-prefix=-a $$b/",
+                        "--set-json=settings.lease-limit=2000000")
+    assert all(pod.was_ready_after_pre_stop and pod.exit_codes == [0] for pod in former)
+    assert release.nodes()[0].exec("stat", "-c%u:%g", "/audit/log").stdout == "2000:3000\n"
+    assert release.namespace.get("services/kvd")["spec"]["type"] == "LoadBalancer"
+    assert "certificate" in release.kubelet.client(
+        KVCTL, f"--endpoints={release.service}:4700", f"--ca={release.ca.cert}", "get", "a",
+        fails=True)
+    release.wait_for_jobs()
+    assert release.setting("cache-prefix") == "-a $$b/"
+    assert release.setting("lease-limit") == "2000000"
+    lose_all_but_the_key(release, s3, restore)
 
 
 def apply_released(release, folder):
     folder.mkdir()
     for name in "kvd.yaml", "kustomization.yaml":
         (folder / name).write_bytes(subprocess.check_output(
-            ["git", "show", f"{RELEASED}:deploy/kubernetes/{name}"], cwd=ROOT))
+            ["git", "show", f"{TENTH.commit}:deploy/kubernetes/{name}"], cwd=ROOT))
     release.namespace.kubectl(*APPLY, "-k", folder)
     release.settle(3)
 
@@ -521,15 +557,44 @@ def test_a_running_cluster_gets_tls_and_users_step_by_step(release):
     with release.replacing(0, 1, 2):
         release.upgrade(SECURE)
     check_clients(release, is_secure=True)
+    with release.replacing(0, 1, 2):
+        release.upgrade(CERTIFICATES)
+    release.upgrade("tls.requireClientCert=false,tls.clientSecret=", fails=True)
+    assert "tls.clientSecret names none" in release.last("kvd-prepare").log.read_text()
+    with release.replacing(0, 1, 2):
+        release.upgrade("tls.requireClientCert=false")
 
 
 @long
-def test_a_failed_restore_begins_no_empty_cluster(release):
-    release.install("replicas=1,restore.claim=backups,restore.path=missing.snap")
+def test_a_refused_setting_fails_its_job_and_restarts_no_node(release):
+    # Here the certificates name a user, and the cluster has none.
+    release.install(f"replicas=1,tls.secret=tls,{CERTIFICATES},"
+                    "settings.history-age=99d,settings.voters=3")
+    job = release.last("kvd-settings")
+    assert job.exit_codes == [1] and "not applied: settings.history-age\n" in job.log.read_text()
+    nodes = release.nodes()
+    release.upgrade("settings.history-age=9s,settings.voters=null")
+    release.wait_for_jobs()
+    assert release.setting("history-age") == "9000" and release.setting("voters") == "3"
+    assert release.nodes() == nodes
+
+
+@long
+def test_an_image_that_cannot_copy_reports_no_backup(release, s3):
+    (release.kubelet.image / "usr/libexec/kvd-offsite").unlink()
+    release.install(f"replicas=1,{offsite_values(release, s3)[0]}")
+    assert "change image.tag" in release.back_up(fails=True)
+
+
+@long
+@pytest.mark.parametrize("source", ["claim", "remote"])
+def test_a_failed_restore_begins_no_empty_cluster(release, s3, source):
+    restore = offsite_values(release, s3)[1] if source == "remote" else "restore.claim=backups"
+    release.install(f"replicas=1,{restore},restore.path=missing.snap")
     assert "missing.snap" in release.last("kvd-restore").log.read_text()
-    assert "has not succeeded" in release.upgrade("restore.claim=,restore.path=", fails=True)
+    assert "has not succeeded" in release.upgrade(f"restore.{source}=,restore.path=", fails=True)
     release.namespace.kubectl("delete", "job/kvd-restore")
-    release.upgrade("restore.claim=,restore.path=")
+    release.upgrade(f"restore.{source}=,restore.path=")
     assert "has not finished" in release.last("kvd-0").log.read_text()
     release.namespace.helm("rollback", "kvd", "1", fails=True)
     assert "only restores" in release.last("kvd-prepare").log.read_text()

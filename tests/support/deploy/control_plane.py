@@ -1,11 +1,14 @@
 """A Kubernetes API server and its controllers on loopback, with helm and kubectl for them."""
 
+import base64
 import contextlib
 import http.client
 import json
 import secrets
+import socket
 import ssl
 import subprocess
+import threading
 
 import newest
 from certs import Authority
@@ -49,7 +52,8 @@ class ControlPlane:
         kubectl = newest.program("kubernetes-client", "kubectl")
         # Nothing of the caller's environment: it may name a real cluster.
         self.environment = {"PATH": f"{helm.parent}:{kubectl.parent}:/usr/bin:/bin",
-                            "HOME": str(folder), "KUBECONFIG": str(self.config)}
+                            "HOME": str(folder), "KUBECONFIG": str(self.config),
+                            "GOGC": "off"}  # saves CPU time in these short programs
 
     @contextlib.contextmanager
     def server(self, name, *options):
@@ -97,13 +101,18 @@ class ControlPlane:
         with contextlib.suppress(OSError):
             return self.call("GET", "/readyz")[0] == 200
 
-    def call(self, method, path, body=None):
-        """Returns the status and the text of the answer."""
+    @contextlib.contextmanager
+    def request(self, method, path, body=None):
         kind = "merge-patch+json" if method == "PATCH" else "json"
         headers = {"Authorization": f"Bearer {self.token}", "Content-Type": f"application/{kind}"}
         with contextlib.closing(http.client.HTTPSConnection(
                 HOST, self.port, context=self.context, timeout=PATIENCE_S)) as connection:
             connection.request(method, path, body and json.dumps(body), headers)
+            yield connection
+
+    def call(self, method, path, body=None):
+        """Returns the status and the text of the answer."""
+        with self.request(method, path, body) as connection:
             response = connection.getresponse()
             return response.status, response.read().decode()
 
@@ -137,6 +146,38 @@ class Namespace:
         status, text = self.plane.call("GET", f"{self.path}/{path}")
         assert status in (200, 404), text
         return json.loads(text) if status == 200 else {}
+
+    def config_map(self, name):
+        return self.get(f"configmaps/{name}").get("data", {})
+
+    def secret(self, name):
+        data = self.get(f"secrets/{name}").get("data", {})
+        return {key: base64.b64decode(value).decode() for key, value in data.items()}
+
+    @contextlib.contextmanager
+    def watching(self, resource):
+        """Yields the objects by name. A thread keeps them current."""
+        def follow():
+            with contextlib.suppress(OSError, http.client.HTTPException, json.JSONDecodeError):
+                for event in map(json.loads, response):
+                    name = event["object"]["metadata"]["name"]
+                    if event["type"] == "DELETED":
+                        del objects[name]
+                    else:
+                        objects[name] = event["object"]
+
+        objects = {}
+        with self.plane.request("GET", f"{self.path}/{resource}?watch&resourceVersion=0") as sent:
+            response = sent.getresponse()
+            assert response.status == 200
+            sent.sock.settimeout(None)
+            thread = threading.Thread(target=follow)
+            thread.start()
+            try:
+                yield objects
+            finally:
+                sent.sock.shutdown(socket.SHUT_RDWR)
+                thread.join()
 
     def kubectl(self, *words, **keywords):
         return self.plane.run("kubectl", f"--namespace={self.name}", *words, **keywords)

@@ -2,16 +2,17 @@
 
 Each pod has a network namespace with a new address, its user, and a read-only root with few of the
 image's programs. The name of a Service resolves to its pods. Probes run until they first pass, and
-without their periods. Resources are not limited.
+without their periods. Resources are not limited. A pod without a user gets one as on OpenShift.
 """
 
-import base64
 import concurrent.futures
 import contextlib
 import http.client
 import os
+import select
 import shlex
 import shutil
+import socket
 import subprocess
 import threading
 
@@ -20,14 +21,17 @@ from kvcluster import KVCTL, KVD, ROOT, wait_until
 from namespaces import inside, run
 from pods import environment, expand
 
-# Of Debian's essential packages dash, coreutils, findutils, grep and sed.
-PROGRAMS = "sh basename cat find grep mv rm sed seq sleep sync tail touch".split()
+# Of Debian's essential packages, and the two that the image adds.
+PROGRAMS = """sh bash basename cat cut date dd dirname find flock grep mkdir mv readlink rm sed seq
+              sleep sort stat sync tail touch age rclone""".split()
 # The image has these defaults compiled in.
 IMAGE_VARIABLES = {"PATH": "/usr/bin", "KVD_CLIENT_LISTEN": ":4700", "KVD_PEER_LISTEN": ":4701",
                    "KVD_HTTP_LISTEN": ":4702", "KVD_REDIS_LISTEN": ":4703"}
 HOST_FOLDERS = [path for path in ("/lib", "/lib64", "/usr/lib") if os.path.exists(path)]
 POLL_S = 0.1
-RESTART_S = 0.3
+PROBE_S = 0.25
+RESTART_S = 0.5
+OPENSHIFT_USER = {"runAsUser": 1000680000, "runAsGroup": 0, "fsGroup": 1000680000}
 
 
 def make_image(root):
@@ -36,9 +40,26 @@ def make_image(root):
     (root / "bin").symlink_to("usr/bin")
     for program in KVD, KVCTL, *map(shutil.which, PROGRAMS):
         shutil.copy(program, root / "usr/bin")
-    shutil.copy(ROOT / "deploy/kvd-backup", root / "usr/libexec")
+    for script in "kvd-backup", "kvd-offsite":
+        shutil.copy(ROOT / "deploy" / script, root / "usr/libexec")
+    (root / "dev/fd").symlink_to("/proc/self/fd")
     (root / "dev/null").touch()
     (root / "etc/nsswitch.conf").write_text("hosts: files\n")
+
+
+def give_to_group(volume, group):
+    """As fsGroupChangePolicy OnRootMismatch does."""
+    if volume.stat().st_gid != group:
+        for path in volume, *volume.rglob("*"):
+            os.chown(path, -1, group)
+            path.chmod(path.stat().st_mode | (0o2770 if path.is_dir() else 0o660))
+
+
+def relay(client, address):
+    with contextlib.suppress(OSError), client, socket.create_connection(address) as server:
+        other = {client: server, server: client}
+        while data := (source := select.select(other, [], [])[0][0]).recv(1 << 16):
+            other[source].sendall(data)
 
 
 class Pod:
@@ -57,28 +78,29 @@ class Pod:
         self.deleted = threading.Event()
         self.is_ready = False
         self.exit_codes = []
+        self.was_ready_after_pre_stop = None
+        self.user = {**OPENSHIFT_USER, **self.spec["securityContext"]}
 
     def volume(self, name):
         volume = next(each for each in self.spec["volumes"] if each["name"] == name)
-        group = self.spec["securityContext"]["fsGroup"]
+        path = self.kubelet.folder / f"{self.number}-{name}"
         if claim := volume.get("persistentVolumeClaim"):
             path = self.kubelet.claim(claim["claimName"])
             (path / "lost+found").mkdir(0o700, parents=True, exist_ok=True)
-            os.chown(path, 0, group)
-            path.chmod(0o2775)
-            return path
-        path = self.kubelet.folder / f"{self.number}-{name}"
-        path.mkdir()
-        for source in volume["projected"]["sources"] or []:
-            data = self.namespace.get(f"secrets/{source['secret']['name']}")["data"]
-            for item in source["secret"]["items"]:
-                file = path / item["path"]
-                file.write_bytes(base64.b64decode(data[item["key"]]))
-                os.chown(file, 0, group)
-                file.chmod(volume["projected"]["defaultMode"])
+        path.mkdir(exist_ok=True)
+        give_to_group(path, self.user["fsGroup"])
+        for each in volume.get("projected", {}).get("sources") or []:
+            ((kind, source),) = each.items()
+            read = self.namespace.secret if kind == "secret" else self.namespace.config_map
+            data = read(source["name"])
+            for item in source["items"]:
+                if item["key"] in data or not source.get("optional"):
+                    (path / item["path"]).write_text(data[item["key"]])
+                    (path / item["path"]).chmod(volume["projected"]["defaultMode"])
         return path
 
-    def prepare(self):
+    @contextlib.contextmanager
+    def sandbox(self):
         root, bridge, port = self.kubelet.image, self.kubelet.bridge, f"port{self.number}"
         run("ip", "-n", bridge, "link", "add", port, "type", "veth", "peer", "name", "eth0",
             "netns", self.network)
@@ -93,17 +115,38 @@ class Pod:
             os.makedirs(f"{root}{each['mountPath']}", exist_ok=True)
             mounts.append((self.volume(each["name"]), each["mountPath"],
                            "bind,ro" if each.get("readOnly") else "bind"))
-        self.mounts = "".join(shlex.join(["mount", "-o", mode, str(source), f"{root}{path}"]) + "\n"
-                              for source, path, mode in mounts)
+        script = "".join(shlex.join(["mount", "-o", mode, str(source), f"{root}{path}"]) + "\n"
+                         for source, path, mode in mounts)
+        # ip netns exec also makes a mount namespace, which ends with this process.
+        with subprocess.Popen(
+                ["ip", "netns", "exec", self.network, "sh", "-ec", script + "echo; exec cat"],
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE) as self.holder:
+            assert self.holder.stdout.readline()
+            yield
+
+    @contextlib.contextmanager
+    def forwarding(self, address):
+        """Makes a server on the host's loopback appear on that of the pod."""
+        def accept():
+            with contextlib.suppress(OSError):
+                while True:
+                    self.kubelet.threads.submit(relay, listener.accept()[0], address)
+
+        with inside(self.network):
+            listener = socket.create_server(address)
+        with listener:
+            self.kubelet.threads.submit(accept)
+            try:
+                yield
+            finally:
+                listener.shutdown(socket.SHUT_RDWR)
 
     def command(self, words):
-        """ip netns exec also makes a mount namespace, which ends with the command."""
-        user = self.spec["securityContext"]
-        variables = {**IMAGE_VARIABLES, **self.variables}
-        return ["ip", "netns", "exec", self.network, "sh", "-ec", self.mounts + 'exec "$@"', "sh",
+        user, variables = self.user, {**IMAGE_VARIABLES, **self.variables}
+        return ["nsenter", f"--target={self.holder.pid}", "--mount", "--net",
                 "setpriv", "--no-new-privs", "env", "-i", *map("=".join, variables.items()),
                 shutil.which("chroot"), f"--userspec=+{user['runAsUser']}:+{user['runAsGroup']}",
-                "--groups=", self.kubelet.image, *words]
+                f"--groups=+{user['fsGroup']}", self.kubelet.image, *words]
 
     def exec(self, *words):
         return subprocess.run(self.command(words), stdin=subprocess.DEVNULL, capture_output=True,
@@ -127,10 +170,15 @@ class Pod:
         self.namespace.plane.call("PATCH", f"{self.namespace.path}/pods/{self.name}/status",
                                   {"metadata": {"uid": self.metadata["uid"]}, "status": status})
 
+    def run_pre_stop(self):
+        hook = self.container.get("lifecycle", {}).get("preStop")
+        if hook and self.process.poll() is None and not self.kubelet.ends.is_set():
+            self.exec(*hook["exec"]["command"]).check_returncode()
+            self.was_ready_after_pre_stop = self.passes("readinessProbe")
+
     def run_container(self):
-        self.variables = environment(
-            self.container, self.metadata,
-            lambda name: self.namespace.get(f"configmaps/{name}").get("data", {}))
+        self.variables = environment(self.container, self.metadata, self.namespace.config_map,
+                                     self.namespace.secret)
         words = [expand(word, self.variables)
                  for word in self.container["command"] + self.container.get("args", [])]
         probes = [kind for kind in ("startupProbe", "livenessProbe", "readinessProbe")
@@ -139,9 +187,10 @@ class Pod:
             self.process = subprocess.Popen(self.command(words), stdin=subprocess.DEVNULL,
                                             stdout=log, stderr=log)
         try:
-            while self.process.poll() is None and not self.deleted.wait(POLL_S):
+            while self.process.poll() is None and not self.deleted.wait(PROBE_S):
                 if probes and not self.is_ready and all(map(self.passes, probes)):
                     self.report("Running", is_ready=True)
+            self.run_pre_stop()
             self.process.terminate()
             self.exit_codes.append(self.process.wait(self.spec["terminationGracePeriodSeconds"]))
         finally:
@@ -149,15 +198,16 @@ class Pod:
 
     def live(self):
         run("ip", "netns", "add", self.network)
-        try:
-            self.prepare()
+        with contextlib.ExitStack() as stack:
+            stack.callback(run, "ip", "netns", "del", self.network)
+            stack.enter_context(self.sandbox())
+            for address in self.kubelet.forwarded:
+                stack.enter_context(self.forwarding(address))
             self.run_container()
             while self.spec["restartPolicy"] == "Always" and not self.deleted.wait(RESTART_S):
                 self.report("Running")
                 self.run_container()
             self.report("Failed" if self.exit_codes[-1] else "Succeeded")
-        finally:
-            run("ip", "netns", "del", self.network)
 
 
 class Kubelet:
@@ -168,6 +218,8 @@ class Kubelet:
         self.pods = {}  # by name
         self.history = []  # all pods, in the order of their start
         self.pending = set()  # the names of pods that find no host
+        self.forwarded = []  # addresses on the loopback of the host that new pods reach
+        self.watches = contextlib.ExitStack()
         self.ends = threading.Event()
         self.threads = concurrent.futures.ThreadPoolExecutor(32)
 
@@ -178,6 +230,8 @@ class Kubelet:
         run("ip", "-n", self.bridge, "link", "add", "br0", "address", "02:00:00:00:00:01", "up",
             "type", "bridge")
         run("ip", "-n", self.bridge, "addr", "add", "10.99.0.254/24", "dev", "br0")
+        self.manifests = self.watches.enter_context(self.namespace.watching("pods"))
+        self.services = self.watches.enter_context(self.namespace.watching("services"))
         self.loop = self.threads.submit(self.follow)
         return self
 
@@ -187,6 +241,7 @@ class Kubelet:
         for pod in self.history:
             pod.deleted.set()
         self.threads.shutdown()
+        self.watches.close()
         run("ip", "netns", "del", self.bridge)
         for future in self.loop, *(pod.life for pod in self.history):
             future.result()
@@ -197,8 +252,9 @@ class Kubelet:
         return self.folder / claim["metadata"]["uid"]
 
     def follow(self):
+        written = None
         while not self.ends.wait(POLL_S):
-            listed = self.namespace.get("pods")["items"]
+            listed = list(self.manifests.values())
             uids = {each["metadata"]["uid"] for each in listed}
             for pod in self.pods.values():
                 if pod.metadata["uid"] not in uids:
@@ -211,12 +267,13 @@ class Kubelet:
                     pod.life = self.threads.submit(pod.live)
                     self.history.append(pod)
             self.pods = pods
-            (self.image / "etc/hosts.new").write_text("".join(self.records()))
-            (self.image / "etc/hosts.new").replace(self.image / "etc/hosts")
+            if (hosts := "".join(self.records())) != written:
+                (self.image / "etc/hosts.new").write_text(written := hosts)
+                (self.image / "etc/hosts.new").replace(self.image / "etc/hosts")
 
     def records(self):
         yield "127.0.0.1 localhost\n"
-        for service in self.namespace.get("services")["items"]:
+        for service in list(self.services.values()):
             name, spec = service["metadata"]["name"], service["spec"]
             for pod in self.pods.values():
                 if (spec["selector"].items() <= pod.metadata["labels"].items()
@@ -226,13 +283,13 @@ class Kubelet:
                     host = f"{pod.name}.{name}" if pod.spec["subdomain"] == name else name
                     yield f"{pod.address} {host} {host}.{self.namespace.name}.svc\n"
 
-    def client(self, *words):
-        """Runs a program of this host in the network of the pods, and returns its output."""
+    def client(self, *words, fails=False):
+        """Runs a program of this host in the network of the pods. Returns its output or error."""
         script = 'mount --bind "$0" /etc/hosts && exec "$@"'
         hosts = self.folder / "hosts"
         hosts.write_text("".join(self.records()))
         result = subprocess.run(["ip", "netns", "exec", self.bridge, "sh", "-c", script, hosts,
                                  *words], env={"PATH": os.environ["PATH"]}, capture_output=True,
                                 text=True, timeout=PATIENCE_S)
-        assert result.returncode == 0, result.stderr
-        return result.stdout
+        assert (result.returncode != 0) == fails, result.stderr
+        return result.stderr if fails else result.stdout

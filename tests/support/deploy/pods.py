@@ -18,10 +18,13 @@ def expand(text, variables):
                   lambda each: "$" if each[0] == "$$" else variables.get(each[1], each[0]), text)
 
 
-def environment(container, metadata, config_map):
-    """The variables of a container. config_map(name) returns the data, or {} if there is none."""
-    variables = {each["prefix"] + key: value for each in container.get("envFrom", [])
-                 for key, value in config_map(each["configMapRef"]["name"]).items()}
+def environment(container, metadata, config_map, secret=None):
+    """The variables of a container. config_map(name) and secret(name) return the data, or {}."""
+    variables = {}
+    for each in container.get("envFrom", []):
+        read, kind = (secret, "secretRef") if "secretRef" in each else (config_map, "configMapRef")
+        for key, value in read(each[kind]["name"]).items():
+            variables[each.get("prefix", "") + key] = value
     for each in container.get("env", []):
         source = each.get("valueFrom", {})
         if field := source.get("fieldRef"):

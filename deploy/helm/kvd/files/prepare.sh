@@ -40,6 +40,13 @@ esac
 if [ "$OLD_TLS" = off ]; then
     unset KVCTL_CA
 fi
+# Helm keeps values, so only a changed forceRollout counts.
+[ "${NEW_FORCE:-}" != "${OLD_FORCE:-}" ] || NEW_FORCE=
+if [ -n "${OLD_CLIENT_CERT:-}" ]; then
+    [ -e /run/kvd/client.crt ] || [ -n "${NEW_FORCE:-}" ] ||
+        refuse_rollout "the running nodes require a certificate, and tls.clientSecret names none"
+    export KVCTL_CERT=/run/kvd/client.crt KVCTL_KEY=/run/kvd/client.key
+fi
 if [ "$OLD_USERS-$NEW_USERS" = false-true ] && [ "$(kvctl auth status)" != on ]; then
     fail "rootPasswordSecret protects only a new cluster: add the user root with that password," \
         "and run kvctl auth on first"
@@ -56,8 +63,7 @@ elif [ "$SHARD" = 1 ] && [ "$NEW_SHARDS" -lt "${OLD_SHARDS:-0}" ] && [ "$OLD_SHA
     done
 fi
 if [ "$NEW_REPLICAS" -ge "$OLD_REPLICAS" ]; then
-    # Helm keeps values, so only a changed forceRollout counts.
-    if [ -n "${NEW_FORCE:-}" ] && [ "$NEW_FORCE" != "${OLD_FORCE:-}" ]; then
+    if [ -n "${NEW_FORCE:-}" ]; then
         echo "forceRollout: the quorum is not checked"
     elif [ "$NEW_POD" != "${OLD_POD:-}" ] && [ "$OLD_REPLICAS" -gt 1 ]; then
         check_rollout_keeps_quorum

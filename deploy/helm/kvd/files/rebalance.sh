@@ -1,5 +1,6 @@
 #!/bin/sh
 # Makes shards of the clusters in the arguments, and evens out the slots. KVCTL_ENDPOINTS is shard 1.
+# The Job runs this after settings.sh.
 set -eu
 
 is_new=$IS_INSTALL
@@ -18,4 +19,6 @@ done
 for endpoints; do
     kvctl shard add "$endpoints"
 done
+# The moves may need a higher data-limit.
+apply_settings
 exec kvctl shard rebalance

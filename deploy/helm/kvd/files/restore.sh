@@ -11,7 +11,10 @@ fi
 touch restoring
 echo 1 >founders
 sync restoring founders .
+if [ -n "${KVD_BACKUP_REMOTE:-}" ]; then
+    /usr/libexec/kvd-offsite fetch /backups "$BACKUP_NAME"
+fi
 # Its output explains a start without the chart.
 kvd restore "$@" --data-dir data >/dev/null
 rm restoring
-echo "restored $1: upgrade the release without restore.claim to start the nodes"
+echo "restored $1: to start the nodes, upgrade the release as its notes say"

@@ -1,3 +1,8 @@
+{{/*
+helm upgrade --reuse-values takes the defaults of the former chart. So each value that 0.11.0 lacks
+may be absent, and has its default in the templates too.
+*/}}
+
 {{- define "kvd.release" -}}
 {{ .Release.Name }}{{ if not (contains "kvd" .Release.Name) }}-kvd{{ end }}
 {{- end }}
@@ -18,8 +23,27 @@ the name of a release without shards, which can thus become that shard.
 {{- end }}
 {{- end }}
 
-{{- define "kvd.labels" -}}
+{{- define "kvd.selector" -}}
 {app.kubernetes.io/name: {{ include "kvd.name" . }}}
+{{- end }}
+
+{{/* Those of an object. The chart's own labels win, because the selectors need them. */}}
+{{- define "kvd.labels" -}}
+{{ merge (include "kvd.selector" . | fromYaml) (.Values.commonLabels | default dict) | toJson }}
+{{- end }}
+
+{{/* Takes the context, then the names of the templates with the pod's own labels. */}}
+{{- define "kvd.podMetadata" -}}
+{{- $values := (first .).Values }}
+{{- $labels := dict }}
+{{- range rest . }}
+{{- $labels = merge $labels (include . (first $) | fromYaml) }}
+{{- end -}}
+metadata:
+  labels: {{ merge $labels ($values.podLabels | default dict) ($values.commonLabels | default dict) | toJson }}
+  {{- with $values.podAnnotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 {{- end }}
 
 {{/* The Services and the disruption budget must not select the pods of Jobs. */}}
@@ -46,19 +70,53 @@ the name of a release without shards, which can thus become that shard.
 {{ if include "kvd.tlsSecret" . }}{{ .Values.tls.mode }}{{ else }}off{{ end }}
 {{- end }}
 
+{{/* The Secret with the client certificate of the Jobs and of Prometheus. */}}
+{{- define "kvd.clientSecret" -}}
+{{ .Values.tls.clientSecret | default (print (include "kvd.release" .) "-client-tls") }}
+{{- end }}
+
+{{/* Where the CAs are, in the form of a PodMonitor. */}}
+{{- define "kvd.ca" -}}
+{{ empty .Values.tls.caConfigMap | ternary "secret" "configMap" }}:
+  name: {{ or .Values.tls.caConfigMap .Values.tls.caSecret (include "kvd.tlsSecret" .) | quote }}
+  key: {{ .Values.tls.caKey | default "ca.crt" | quote }}
+{{- end }}
+
+{{/* Empty unless the release only restores. Else the name of the value that says so. */}}
+{{- define "kvd.restores" -}}
+{{ if .Values.restore.claim }}restore.claim{{ else if .Values.restore.remote }}restore.remote{{ end }}
+{{- end }}
+
+{{/* Empty for the default account. */}}
+{{- define "kvd.serviceAccount" -}}
+{{- with .Values.serviceAccount }}
+{{- if .create }}{{ .name | default (include "kvd.release" $) }}{{ if $.isHook }}-prepare{{ end }}
+{{- else }}{{ .name | default "" }}{{ end }}
+{{- end }}
+{{- end }}
+
+{{/* Without OnRootMismatch, each start would make the files writable for the group. */}}
+{{- define "kvd.securityContext" -}}
+{{- $fields := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
+{{- if not .Values.openshift }}
+{{- $fields = merge $fields (dict "runAsUser" 10001 "runAsGroup" 10001 "fsGroup" 10001) }}
+{{- end }}
+{{- range $field, $value := .Values.podSecurityContext }}
+{{- $fields = set $fields $field $value }}
+{{- end }}
+{{- toYaml $fields }}
+{{- end }}
+
 {{/* The fields that all pods share. */}}
 {{- define "kvd.pod" -}}
 # The Services would set variables that begin with KVD_, like the options.
 enableServiceLinks: false
 automountServiceAccountToken: false
+{{- with include "kvd.serviceAccount" . }}
+serviceAccountName: {{ quote . }}
+{{- end }}
 securityContext:
-  runAsNonRoot: true
-  runAsUser: 10001
-  runAsGroup: 10001
-  fsGroup: 10001
-  # Otherwise each start would make the files writable for the group.
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile: {type: RuntimeDefault}
+  {{- include "kvd.securityContext" . | nindent 2 }}
 {{- with .Values.image.pullSecrets }}
 imagePullSecrets:
   {{- range . }}
@@ -74,9 +132,7 @@ imagePullSecrets:
 
 {{/* The template of a Job's pod, up to its containers. */}}
 {{- define "kvd.jobPod" -}}
-metadata:
-  labels: {{ include "kvd.jobLabels" . }}
-  annotations: {{ toJson .Values.podAnnotations }}
+{{ include "kvd.podMetadata" (list . "kvd.jobLabels") }}
 spec:
   restartPolicy: Never
   {{- include "kvd.pod" . | nindent 2 }}
@@ -104,10 +160,17 @@ command:
   - sh
 {{- end }}
 
+{{/* Takes the context, the requests of CPU and memory, and the limit of memory. */}}
 {{- define "kvd.resources" -}}
+{{- $further := (first .).Values.resources | default dict -}}
 resources:
-  requests: {cpu: {{ .Values.cpu }}, memory: {{ .Values.memory }}}
-  limits: {memory: {{ .Values.memory }}}
+  requests: {{ merge (dict "cpu" (index . 1) "memory" (index . 2)) ($further.requests | default dict) | toJson }}
+  limits: {{ merge (dict "memory" (index . 3)) ($further.limits | default dict) | toJson }}
+{{- end }}
+
+{{/* For a container that loads all data. */}}
+{{- define "kvd.nodeResources" -}}
+{{ include "kvd.resources" (list . .Values.cpu .Values.memory .Values.memory) }}
 {{- end }}
 
 {{- define "kvd.claim" -}}
@@ -119,10 +182,14 @@ resources:
   requests: {storage: {{ .Values.storage.size }}}
 {{- end }}
 
-{{/* The variables with which kvctl trusts the nodes, and logs in. */}}
+{{/* The variables with which kvctl trusts the nodes, and logs in. prepare.sh adds its certificate. */}}
 {{- define "kvd.login" -}}
 {{- if include "kvd.tlsSecret" . }}
 - {name: KVCTL_CA, value: /run/kvd/ca.crt}
+{{- end }}
+{{- if and .Values.tls.requireClientCert (not .isHook) }}
+- {name: KVCTL_CERT, value: /run/kvd/{{ if .isNode }}tls{{ else }}client{{ end }}.crt}
+- {name: KVCTL_KEY, value: /run/kvd/{{ if .isNode }}tls{{ else }}client{{ end }}.key}
 {{- end }}
 {{- if .Values.rootPasswordSecret }}
 - {name: KVCTL_USER, value: root}
@@ -151,20 +218,64 @@ resources:
 {{- end }}
 
 {{/*
-The volume for /run/kvd in a Job, which gets no private key. The Secrets are optional, because the
-hook may run before they are made.
+The volume for /run/kvd. Only nodes get the key of the nodes. The hook may run before the Secrets are
+made, and needs a client certificate if the former values require one.
 */}}
-{{- define "kvd.jobSecrets" -}}
+{{- define "kvd.secrets" -}}
+{{- $optional := empty .isHook | ternary "" ", optional: true" }}
+{{- $tls := include "kvd.tlsSecret" . -}}
 - name: secrets
   projected:
     defaultMode: 0440
-    sources:{{ if not (or (include "kvd.tlsSecret" .) .Values.rootPasswordSecret) }} []{{ end }}
-      {{- with include "kvd.tlsSecret" . }}
-      - secret: {name: {{ quote . }}, optional: true, items: [{key: ca.crt, path: ca.crt}]}
+    sources:{{ if not (or $tls .Values.rootPasswordSecret) }} []{{ end }}
+      {{- if $tls }}
+      {{- range $kind, $ca := include "kvd.ca" . | fromYaml }}
+      - {{ $kind }}: {name: {{ quote $ca.name }}{{ $optional }}, items: [{key: {{ quote $ca.key }}, path: ca.crt}]}
+      {{- end }}
+      {{- if .isNode }}
+      - secret: {name: {{ quote $tls }}, items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]}
+      {{- else if or .isHook .Values.tls.requireClientCert }}
+      - secret: {name: {{ include "kvd.clientSecret" . | quote }}{{ $optional }}, items: [{key: tls.crt, path: client.crt}, {key: tls.key, path: client.key}]}
+      {{- end }}
       {{- end }}
       {{- with .Values.rootPasswordSecret }}
-      - secret: {name: {{ quote . }}, optional: true, items: [{key: password, path: password}]}
+      - secret: {name: {{ quote . }}{{ $optional }}, items: [{key: password, path: password}]}
       {{- end }}
+{{- end }}
+
+{{/* These two are for all pods but that of a restore, which connects to no node. */}}
+{{- define "kvd.volumes" -}}
+{{ include "kvd.secrets" . }}
+{{- range .Values.extraVolumes }}
+- {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{- define "kvd.mounts" -}}
+- {name: secrets, mountPath: /run/kvd, readOnly: true}
+{{- range .Values.extraVolumeMounts }}
+- {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{/* Takes the name of a claim. Without one, the backup only passes through the pod. */}}
+{{- define "kvd.backupVolume" -}}
+- name: backups
+  {{- if . }}
+  persistentVolumeClaim: {claimName: {{ quote . }}}
+  {{- else }}
+  emptyDir: {}
+  {{- end }}
+{{- end }}
+
+{{/* Takes a text or a number. print would give 1e+06. */}}
+{{- define "kvd.word" -}}
+{{ kindIs "string" . | ternary . (toJson .) }}
+{{- end }}
+
+{{/* Takes a quantity of CPU. */}}
+{{- define "kvd.millicores" -}}
+{{ if hasSuffix "m" (toString .) }}{{ trimSuffix "m" . }}{{ else }}{{ mulf . 1000 | int }}{{ end }}
 {{- end }}
 
 {{/* Takes any value. */}}

@@ -1,4 +1,4 @@
-{{- if and .Values.backup.claim (not .Values.restore.claim) -}}
+{{- if and (or .Values.backup.claim .Values.backup.remote) (not (include "kvd.restores" .)) -}}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -17,20 +17,36 @@ spec:
           containers:
             - name: backup
               {{- include "kvd.container" . | nindent 14 }}
-              {{- include "kvd.resources" . | nindent 14 }}
+              {{- include "kvd.nodeResources" . | nindent 14 }}
+              {{- if not .Values.backup.remote }}
               command: [/usr/libexec/kvd-backup]
+              {{- else }}
+              # An older image would ignore the remote, and report a backup.
+              command:
+                - sh
+                - -c
+                - |
+                  [ -e /usr/libexec/kvd-offsite ] && exec /usr/libexec/kvd-backup
+                  echo "backup.remote needs an image of 0.12.0 or newer: change image.tag" >&2
+                  exit 1
+              envFrom:
+                - secretRef: {name: {{ quote .Values.backup.rcloneSecret }}}
+              {{- end }}
               env:
                 - {name: KVD_BACKUP_DIR, value: /backups}
                 - {name: KVD_BACKUP_KEEP, value: {{ int .Values.backup.keep | quote }}}
                 {{- if .Values.backup.noHistory }}
                 - {name: KVD_BACKUP_NO_HISTORY, value: "yes"}
                 {{- end }}
+                {{- with .Values.backup.remote }}
+                - {name: KVD_BACKUP_REMOTE, value: {{ quote . }}}
+                - {name: KVD_BACKUP_RECIPIENTS, value: {{ join " " $.Values.backup.recipients | quote }}}
+                {{- end }}
                 {{- include "kvd.jobEnv" . | nindent 16 }}
               volumeMounts:
                 - {name: backups, mountPath: /backups}
-                - {name: secrets, mountPath: /run/kvd, readOnly: true}
+                {{- include "kvd.mounts" . | nindent 16 }}
           volumes:
-            - name: backups
-              persistentVolumeClaim: {claimName: {{ quote .Values.backup.claim }}}
-            {{- include "kvd.jobSecrets" . | nindent 12 }}
+            {{- include "kvd.backupVolume" .Values.backup.claim | nindent 12 }}
+            {{- include "kvd.volumes" . | nindent 12 }}
 {{- end }}

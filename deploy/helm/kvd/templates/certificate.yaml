@@ -1,6 +1,7 @@
 {{- if .Values.tls.certManager.enabled }}
 {{- $name := include "kvd.name" . }}
 {{- $labels := include "kvd.labels" . }}
+{{- $issuer := .Values.tls.certManager.issuerRef | default (dict "name" (print $name "-ca")) | toJson }}
 {{- $namespace := .Release.Namespace -}}
 apiVersion: cert-manager.io/v1
 kind: Certificate
@@ -9,7 +10,7 @@ metadata:
   labels: {{ $labels }}
 spec:
   secretName: {{ include "kvd.tlsSecret" . }}
-  issuerRef: {{ .Values.tls.certManager.issuerRef | default (dict "name" (print $name "-ca")) | toJson }}
+  issuerRef: {{ $issuer }}
   privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Always}
   commonName: {{ $name }}
   usages: [digital signature, server auth, client auth]
@@ -36,6 +37,22 @@ spec:
     {{- range .Values.tls.certManager.dnsNames }}
     - {{ quote . }}
     {{- end }}
+{{- if and .Values.tls.requireClientCert (not .Values.tls.clientSecret) }}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: {{ $name }}-client
+  labels: {{ $labels }}
+spec:
+  secretName: {{ include "kvd.clientSecret" . }}
+  issuerRef: {{ $issuer }}
+  privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Always}
+  commonName: {{ $name }}-client
+  usages: [digital signature, client auth]
+  # With this URI, the holder cannot join as a node.
+  uris: ["kvd://user/{{ $name }}-client"]
+{{- end }}
 {{- if not .Values.tls.certManager.issuerRef }}
 ---
 apiVersion: cert-manager.io/v1

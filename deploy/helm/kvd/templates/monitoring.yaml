@@ -1,5 +1,5 @@
 {{- $name := include "kvd.name" . }}
-{{- $labels := merge (include "kvd.labels" . | fromYaml) .Values.monitoring.labels | toJson }}
+{{- $labels := merge (include "kvd.selector" . | fromYaml) .Values.monitoring.labels (include "kvd.labels" . | fromYaml) | toJson }}
 {{- if .Values.monitoring.podMonitor }}
 ---
 apiVersion: monitoring.coreos.com/v1
@@ -9,7 +9,7 @@ metadata:
   labels: {{ $labels }}
 spec:
   selector:
-    matchLabels: {{ include (empty .Values.shards | ternary "kvd.labels" "kvd.shardLabels") . }}
+    matchLabels: {{ include (empty .Values.shards | ternary "kvd.selector" "kvd.shardLabels") . }}
   podMetricsEndpoints:
     - port: http
       path: /metrics
@@ -26,7 +26,12 @@ spec:
       tlsConfig:
         serverName: {{ $name }}.{{ $.Release.Namespace }}.svc
         ca:
-          secret: {name: {{ quote . }}, key: ca.crt}
+          {{- include "kvd.ca" $ | nindent 10 }}
+        {{- if $.Values.tls.requireClientCert }}
+        cert:
+          secret: {name: {{ include "kvd.clientSecret" $ | quote }}, key: tls.crt}
+        keySecret: {name: {{ include "kvd.clientSecret" $ | quote }}, key: tls.key}
+        {{- end }}
       {{- end }}
       {{- with .Values.monitoring.loginSecret }}
       basicAuth:
@@ -35,6 +40,24 @@ spec:
       {{- end }}
 {{- end }}
 {{- if .Values.monitoring.prometheusRule }}
+{{- $rules := .Files.Get "files/kvd.rules.yml" | fromYaml }}
+{{- /* A pending pod is no target. Only the release knows the jobs that should have one. */}}
+{{- if .Values.monitoring.podMonitor }}
+{{- $absent := list }}
+{{- range include "kvd.eachShard" (list "kvd.name" .) | trim | splitList "\n---\n" }}
+{{- $absent = append $absent (printf "absent(up{job=\"kvd/%s/%s\"})" $.Release.Namespace .) }}
+{{- end }}
+{{- range $group := $rules.groups }}
+{{- range $rule := .rules }}
+{{- if ne $rule.alert "KvdNoNodes" }}
+{{- else if kindIs "bool" $.Values.monitoring.prometheusRule }}
+{{- $_ := set $rule "expr" (printf "%s or (%s)" (join " or " $absent) (trim $rule.expr)) }}
+{{- else }}
+{{- $rules = dict "groups" (list (set $group "rules" (list (set $rule "expr" (join " or " $absent))))) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
@@ -42,5 +65,5 @@ metadata:
   name: {{ $name }}
   labels: {{ $labels }}
 spec:
-  {{- .Files.Get "files/kvd.rules.yml" | fromYaml | toYaml | nindent 2 }}
+  {{- toYaml $rules | nindent 2 }}
 {{- end }}

@@ -1,21 +1,21 @@
 {{- include "kvd.eachShard" (list "kvd.networkPolicy" .) }}
 {{- define "kvd.networkPolicy" }}
 {{- if .Values.networkPolicy.enabled }}
-{{- $labels := include "kvd.labels" . -}}
+{{- $selector := include "kvd.selector" . -}}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: {{ include "kvd.name" . }}
-  labels: {{ $labels }}
+  labels: {{ include "kvd.labels" . }}
 spec:
   podSelector:
-    matchLabels: {{ $labels }}
+    matchLabels: {{ $selector }}
   policyTypes: [Ingress]
   ingress:
     - ports: [{port: 4700}, {port: 4701}, {port: 4702}]
       from:
         - podSelector:
-            matchLabels: {{ $labels }}
+            matchLabels: {{ $selector }}
     - ports: [{port: 4700}]
       from:
         - podSelector:

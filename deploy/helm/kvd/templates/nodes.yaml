@@ -1,6 +1,6 @@
 {{- include "kvd.eachShard" (list "kvd.nodes" .) }}
 {{- define "kvd.nodes" }}
-{{- if not .Values.restore.claim }}
+{{- if not (include "kvd.restores" .) }}
 {{- $name := include "kvd.name" . }}
 {{- $labels := include "kvd.labels" . -}}
 # The size is not in the pod template, so that a resize restarts no node. The hook of the next
@@ -13,6 +13,9 @@ metadata:
 data:
   REPLICAS: {{ quote .Values.replicas }}
   TLS: {{ include "kvd.tlsMode" . | quote }}
+  {{- if .Values.tls.requireClientCert }}
+  CLIENT_CERT: require
+  {{- end }}
   USERS: {{ empty .Values.rootPasswordSecret | not | quote }}
   POD: {{ include "kvd.nodePodDigest" . }}
   {{- with .Values.forceRollout }}
@@ -33,48 +36,46 @@ data:
 
 {{- define "kvd.statefulSet" }}
 {{- $name := include "kvd.name" . }}
-{{- $labels := include "kvd.labels" . }}
+{{- $selector := include "kvd.selector" . }}
+{{- $node := set (omit . "isNode") "isNode" true }}
+{{- $sleep := hasKey .Values "preStopSleepSeconds" | ternary .Values.preStopSleepSeconds 5 | int }}
 {{- $tls := include "kvd.tlsSecret" . }}
-{{- $hasSecrets := or $tls .Values.rootPasswordSecret -}}
+{{- $hasVolumes := or $tls .Values.rootPasswordSecret .Values.extraVolumes -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
-  labels: {{ $labels }}
+  labels: {{ include "kvd.labels" . }}
 spec:
   serviceName: {{ $name }}-peers
   replicas: {{ .Values.replicas }}
   # No pod becomes ready alone.
   podManagementPolicy: Parallel
   selector:
-    matchLabels: {{ $labels }}
+    matchLabels: {{ $selector }}
   template:
-    metadata:
-      {{- if .Values.shards }}
-      labels: {{ merge (fromYaml $labels) (include "kvd.shardLabels" . | fromYaml) | toJson }}
-      {{- else }}
-      labels: {{ $labels }}
-      {{- end }}
-      {{- with .Values.podAnnotations }}
-      annotations: {{ toJson . }}
-      {{- end }}
+    {{- if .Values.shards }}
+    {{- include "kvd.podMetadata" (list . "kvd.selector" "kvd.shardLabels") | nindent 4 }}
+    {{- else }}
+    {{- include "kvd.podMetadata" (list . "kvd.selector") | nindent 4 }}
+    {{- end }}
     spec:
       {{- include "kvd.pod" . | nindent 6 }}
-      terminationGracePeriodSeconds: 30
+      terminationGracePeriodSeconds: {{ add 30 $sleep }}
       affinity:
         podAntiAffinity:
           {{- if eq .Values.spread.hosts "required" }}
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
-                matchLabels: {{ $labels }}
+                matchLabels: {{ $selector }}
           {{- else }}
           preferredDuringSchedulingIgnoredDuringExecution:
             - weight: 100
               podAffinityTerm:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
-                  matchLabels: {{ $labels }}
+                  matchLabels: {{ $selector }}
           {{- end }}
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
@@ -87,16 +88,16 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           {{- end }}
           labelSelector:
-            matchLabels: {{ $labels }}
+            matchLabels: {{ $selector }}
       containers:
         - name: kvd
           {{- include "kvd.container" . | nindent 10 }}
-          {{- include "kvd.resources" . | nindent 10 }}
+          {{- include "kvd.nodeResources" . | nindent 10 }}
           {{- include "kvd.script" (.Files.Get "files/start.sh") | nindent 10 }}
           {{- with .Values.options }}
           args:
             {{- range $option, $value := . }}
-            - {{ print "--" $option "=" (kindIs "string" $value | ternary $value (toJson $value)) | quote }}
+            - {{ print "--" $option "=" (include "kvd.word" $value) | quote }}
             {{- end }}
           {{- end }}
           env:
@@ -144,12 +145,15 @@ spec:
             - {name: KVD_TLS_CERT, value: /run/kvd/tls.crt}
             - {name: KVD_TLS_KEY, value: /run/kvd/tls.key}
             - {name: KVD_TLS_CA, value: /run/kvd/ca.crt}
+            {{- if .Values.tls.requireClientCert }}
+            - {name: KVD_TLS_CLIENT_CERT, value: require}
+            {{- end }}
             - {name: KVCTL_ENDPOINTS, value: $(KVD_CLIENT_ADDRESS)}
             {{- end }}
             {{- if .Values.rootPasswordSecret }}
             - {name: KVD_ROOT_PASSWORD_FILE, value: /run/kvd/password}
             {{- end }}
-            {{- with include "kvd.login" . }}{{ trim . | nindent 12 }}{{ end }}
+            {{- with include "kvd.login" $node }}{{ trim . | nindent 12 }}{{ end }}
           ports:
             - {name: client, containerPort: 4700}
             - {name: peer, containerPort: 4701}
@@ -180,31 +184,25 @@ spec:
             successThreshold: 3
             # An election does not take the pods out of the Service.
             failureThreshold: 3
+          {{- with $sleep }}
+          # The node serves until the proxies have taken its pod out of the Services.
+          lifecycle:
+            preStop:
+              exec:
+                command: [sleep, {{ quote . }}]
+          {{- end }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/kvd}
-      {{- if $hasSecrets }}
-            - {name: secrets, mountPath: /run/kvd, readOnly: true}
+      {{- if $hasVolumes }}
+            {{- include "kvd.mounts" . | nindent 12 }}
       volumes:
-        - name: secrets
-          projected:
-            defaultMode: 0440
-            sources:
-              {{- with $tls }}
-              - secret:
-                  name: {{ quote . }}
-                  items:
-                    - {key: tls.crt, path: tls.crt}
-                    - {key: tls.key, path: tls.key}
-                    - {key: ca.crt, path: ca.crt}
-              {{- end }}
-              {{- with .Values.rootPasswordSecret }}
-              - secret: {name: {{ quote . }}, items: [{key: password, path: password}]}
-              {{- end }}
+        {{- include "kvd.volumes" $node | nindent 8 }}
       {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data
-        labels: {{ $labels }}
+        # Kubernetes allows no change of them.
+        labels: {{ $selector }}
       spec:
         {{- include "kvd.claim" . | nindent 8 }}
 {{- end }}

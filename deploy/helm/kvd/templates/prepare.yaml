@@ -1,5 +1,6 @@
 {{- include "kvd.eachShard" (list "kvd.prepare" .) }}
 {{- define "kvd.prepare" }}
+{{- $hook := set (omit . "isHook") "isHook" true }}
 {{- $name := include "kvd.name" . -}}
 # A rollback runs the hook that was rendered with its revision, so the script decides what to do.
 apiVersion: batch/v1
@@ -17,7 +18,7 @@ spec:
   activeDeadlineSeconds: 240
   ttlSecondsAfterFinished: 86400
   template:
-    {{- include "kvd.jobPod" . | nindent 4 }}
+    {{- include "kvd.jobPod" $hook | nindent 4 }}
       containers:
         - name: prepare
           {{- include "kvd.container" . | nindent 10 }}
@@ -27,7 +28,7 @@ spec:
               configMapRef: {name: {{ $name }}-cluster, optional: true}
           env:
             - {name: NAME, value: {{ $name }}}
-            - {name: NEW_REPLICAS, value: {{ empty .Values.restore.claim | ternary .Values.replicas 0 | quote }}}
+            - {name: NEW_REPLICAS, value: {{ empty (include "kvd.restores" .) | ternary .Values.replicas 0 | quote }}}
             - {name: NEW_SHARDS, value: {{ int .Values.shards | quote }}}
             - {name: NEW_POD, value: {{ include "kvd.nodePodDigest" . }}}
             {{- with .Values.forceRollout }}
@@ -36,12 +37,10 @@ spec:
             - {name: SHARD, value: {{ quote .shard }}}
             - {name: NEW_TLS, value: {{ include "kvd.tlsMode" . | quote }}}
             - {name: NEW_USERS, value: {{ empty .Values.rootPasswordSecret | not | quote }}}
-            {{- include "kvd.jobEnv" . | nindent 12 }}
-          resources:
-            requests: {cpu: 10m, memory: 64Mi}
-            limits: {memory: 64Mi}
+            {{- include "kvd.jobEnv" $hook | nindent 12 }}
+          {{- include "kvd.resources" (list . "10m" "64Mi" "64Mi") | nindent 10 }}
           volumeMounts:
-            - {name: secrets, mountPath: /run/kvd, readOnly: true}
+            {{- include "kvd.mounts" . | nindent 12 }}
       volumes:
-        {{- include "kvd.jobSecrets" . | nindent 8 }}
+        {{- include "kvd.volumes" $hook | nindent 8 }}
 {{- end }}

@@ -1,6 +1,7 @@
 {{- include "kvd.eachShard" (list "kvd.restore" .) }}
 {{- define "kvd.restore" }}
-{{- if .Values.restore.claim }}
+{{- if include "kvd.restores" . }}
+{{- $identity := and .Values.restore.remote .Values.restore.identitySecret }}
 {{- $name := include "kvd.name" . -}}
 # The StatefulSet takes this claim later. The Job uses it first, so that the volume is made in the
 # zone of the backups.
@@ -27,16 +28,41 @@ spec:
       containers:
         - name: restore
           {{- include "kvd.container" . | nindent 10 }}
-          {{- include "kvd.resources" . | nindent 10 }}
+          {{- include "kvd.nodeResources" . | nindent 10 }}
           {{- include "kvd.script" (.Files.Get "files/restore.sh") | nindent 10 }}
           args: [{{ print "/backups/" .Values.restore.path | clean | quote }}{{ if gt (int .Values.shards) 1 }}, --shard={{ .shard }}{{ end }}]
+          {{- with .Values.restore.remote }}
+          envFrom:
+            - secretRef: {name: {{ quote $.Values.backup.rcloneSecret }}}
+          env:
+            - {name: KVD_BACKUP_REMOTE, value: {{ quote . }}}
+            - {name: BACKUP_NAME, value: {{ quote $.Values.restore.path }}}
+            {{- if $identity }}
+            - {name: KVD_BACKUP_IDENTITY, value: /run/kvd/identity}
+            {{- end }}
+          {{- end }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/kvd}
-            - {name: backups, mountPath: /backups, readOnly: true}
+            - {name: backups, mountPath: /backups, readOnly: {{ empty .Values.restore.remote }}}
+            {{- if $identity }}
+            - {name: secrets, mountPath: /run/kvd, readOnly: true}
+            {{- end }}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
       volumes:
         - name: data
           persistentVolumeClaim: {claimName: data-{{ $name }}-0}
-        - name: backups
-          persistentVolumeClaim: {claimName: {{ quote .Values.restore.claim }}}
+        {{- include "kvd.backupVolume" .Values.restore.claim | nindent 8 }}
+        {{- with $identity }}
+        - name: secrets
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: {{ quote . }}, items: [{key: identity, path: identity}]}
+        {{- end }}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
 {{- end }}
 {{- end }}

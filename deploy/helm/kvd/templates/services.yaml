@@ -10,7 +10,7 @@ metadata:
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {{ include "kvd.labels" . }}
+  selector: {{ include "kvd.selector" . }}
   ports:
     - {name: client, port: 4700, targetPort: client}
     - {name: peer, port: 4701, targetPort: peer}
@@ -23,8 +23,17 @@ kind: Service
 metadata:
   name: {{ $name }}
   labels: {{ include "kvd.labels" . }}
+  {{- with (.Values.service).annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 spec:
-  selector: {{ include "kvd.labels" . }}
+  {{- /* Without a type here, an upgrade keeps the one that was set by hand. */}}
+  {{- range $field, $value := omit (.Values.service | default dict) "annotations" }}
+  {{- if $value }}
+  {{ $field }}: {{ toJson $value }}
+  {{- end }}
+  {{- end }}
+  selector: {{ include "kvd.selector" . }}
   ports:
     - {name: client, port: 4700, targetPort: client}
     - {name: redis, port: 4703, targetPort: redis}
@@ -41,5 +50,5 @@ metadata:
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: {{ include "kvd.labels" . }}
+    matchLabels: {{ include "kvd.selector" . }}
 {{- end }}

@@ -1,4 +1,4 @@
-{{- if and .Values.shards (not .Values.restore.claim) }}
+{{- if and .Values.shards (not (include "kvd.restores" .)) }}
 {{- $name := include "kvd.name" . }}
 {{- $labels := include "kvd.controllerLabels" . -}}
 # Clients that route read the map from any shard.
@@ -23,9 +23,7 @@ spec:
   selector:
     matchLabels: {{ $labels }}
   template:
-    metadata:
-      labels: {{ $labels }}
-      annotations: {{ toJson .Values.podAnnotations }}
+    {{- include "kvd.podMetadata" (list . "kvd.controllerLabels") | nindent 4 }}
     spec:
       {{- include "kvd.pod" . | nindent 6 }}
       topologySpreadConstraints:
@@ -43,7 +41,7 @@ spec:
             {{- include "kvd.login" . | nindent 12 }}
           {{- include "kvd.mover" . | nindent 10 }}
       volumes:
-        {{- include "kvd.jobSecrets" . | nindent 8 }}
+        {{- include "kvd.volumes" . | nindent 8 }}
 ---
 # No hook: the moves may take longer than Helm waits. A Job cannot change, so its name does.
 apiVersion: batch/v1
@@ -56,22 +54,21 @@ spec:
     {{- include "kvd.jobPod" . | nindent 4 }}
       containers:
         - name: rebalance
-          {{- include "kvd.script" (.Files.Get "files/rebalance.sh") | nindent 10 }}
+          {{- include "kvd.script" (print (.Files.Get "files/settings.sh") (.Files.Get "files/rebalance.sh")) | nindent 10 }}
           args: {{ include "kvd.allEndpoints" . | splitList " " | rest | toJson }}
           env:
             - {name: IS_INSTALL, value: {{ quote .Release.IsInstall }}}
+            {{- include "kvd.settings" . | nindent 12 }}
             {{- include "kvd.jobEnv" . | nindent 12 }}
           {{- include "kvd.mover" . | nindent 10 }}
       volumes:
-        {{- include "kvd.jobSecrets" . | nindent 8 }}
+        {{- include "kvd.volumes" . | nindent 8 }}
 {{- end }}
 
 {{- define "kvd.mover" -}}
 {{ include "kvd.container" . }}
-resources:
-  requests: {cpu: 50m, memory: 64Mi}
-  # A piece of a move may hold a value of the largest size.
-  limits: {memory: 256Mi}
+# A piece of a move may hold a value of the largest size.
+{{ include "kvd.resources" (list . "50m" "64Mi" "256Mi") }}
 volumeMounts:
-  - {name: secrets, mountPath: /run/kvd, readOnly: true}
+  {{- include "kvd.mounts" . | nindent 2 }}
 {{- end }}
