@@ -155,27 +155,18 @@ class Curve:
     measure: Callable
     xs: tuple[int, ...]
     x_title: str
-    load: str
     x_label: Callable[[float], str] = chart.count
     unit: str = "operation"
 
 
 CURVES = {curve.measure.__name__: curve for curve in [
-    Curve(clients, (1, 4, 16, 64, 256, 1000, 4000), "clients",
-          "Each client has a connection and one request in progress."),
-    Curve(pipelines, (1, 4, 16, 64, 256), "requests in progress on a connection",
-          "The load has 16 connections."),
-    Curve(values, (16, 256, 4 << 10, 64 << 10, 1 << 20), "size of a value",
-          "16 clients use 64 keys.", chart.size),
-    Curve(keys, (10000, 100000, 1000000, 5000000, 20000000), "keys",
-          "One node holds values of 16 B. 16 connections, 64 deep, use all keys at random."),
-    Curve(watchers, (1, 10, 100, 1000, 10000, 100000), "watchers",
-          "All watch one key, on at most 100 connections. A put is sent when the last watcher has "
-          "received the previous one. That time is the latency.", unit="event"),
-    Curve(nodes, (1, 3, 5, 7), "nodes", "All nodes vote. The load has 64 clients."),
-    Curve(distance, (1, 16, 256, 4000), "clients",
-          "A relay makes the round trip between any two nodes 10 ms or 50 ms. The clients are "
-          "next to the leader."),
+    Curve(clients, (1, 4, 16, 64, 256, 1000, 4000), "clients"),
+    Curve(pipelines, (1, 4, 16, 64, 256), "requests in progress on a connection"),
+    Curve(values, (16, 256, 4 << 10, 64 << 10, 1 << 20), "size of a value", chart.size),
+    Curve(keys, (10000, 100000, 1000000, 5000000, 20000000), "keys"),
+    Curve(watchers, (1, 10, 100, 1000, 10000, 100000), "watchers", unit="event"),
+    Curve(nodes, (1, 3, 5, 7), "nodes"),
+    Curve(distance, (1, 16, 256, 4000), "clients"),
 ]}
 
 
@@ -203,15 +194,3 @@ def draw(name, points):
         chart.Panel("latency: p50, and p99 dashed", chart.duration,
                     lines("p50_us") + lines("p99_us", dashed=True)),
         chart.Panel(f"CPU time of all nodes per {curve.unit}", chart.duration, lines("cpu_us"))])
-
-
-def write_charts(points_by_curve, folder):
-    """Writes the charts into charts/ of the page's folder. Returns the lines that show them."""
-    (folder / "charts").mkdir(exist_ok=True)
-    lines = []
-    for name, curve in CURVES.items():
-        if name in points_by_curve:
-            (folder / "charts" / f"{name}.svg").write_text(draw(name, points_by_curve[name]))
-            lines += ["", f"**{name.capitalize()}.** {curve.load}", "",
-                      f"![Rate, latency and CPU time by {name}](charts/{name}.svg)"]
-    return lines[1:]

@@ -1,8 +1,7 @@
 """What the benchmarks share: processes of kvd and of its peers on loopback, and their load.
 
-Redis and Valkey are the newest releases, from conda-forge. etcd is Debian 13's: its package is
-unpacked once into build/peers, and runs with the libraries of that release. Memcached is the
-host's.
+Redis and Valkey are the newest releases, from conda-forge. etcd and Memcached are Debian 13's:
+their packages are unpacked once into build/peers, and run with the libraries of that release.
 """
 
 import getpass
@@ -36,8 +35,8 @@ def support(name):
 
 
 def peer_command(program):
-    """Returns the words that start etcd, redis-server or valkey-server."""
-    if program != "etcd":
+    """Returns the words that start etcd, memcached, redis-server or valkey-server."""
+    if program.endswith("-server"):
         if not shutil.which("micromamba"):
             raise SystemExit(f"{program} comes from conda-forge: micromamba is missing")
         return [str(support("newest").program(program))]
@@ -45,8 +44,9 @@ def peer_command(program):
     if not path.exists():
         shutil.rmtree(PEERS, ignore_errors=True)
         PEERS.parent.mkdir(exist_ok=True)
-        subprocess.run(["mmdebstrap", "--quiet", "--variant=extract", "--include=etcd-server",
-                        "trixie", PEERS, support("debian").own_mirror()], check=True)
+        subprocess.run(["mmdebstrap", "--quiet", "--variant=extract",
+                        "--include=etcd-server,memcached", "trixie", PEERS,
+                        support("debian").own_mirror()], check=True)
     linker = next(PEERS.glob("usr/lib/*/ld-linux*"))
     return [str(linker), "--library-path", str(linker.parent), str(path)]
 
@@ -58,9 +58,8 @@ def version_of(*command):
 
 def peer_version(name):
     """Returns name and version of etcd, redis, valkey or memcached."""
-    if name == "memcached":
-        return version_of("memcached", "-V")
-    text = version_of(*peer_command(name if name == "etcd" else f"{name}-server"), "--version")
+    program = f"{name}-server" if name in ("redis", "valkey") else name
+    text = version_of(*peer_command(program), "--version")
     return name + " " + re.search(r"\d+\.\d+\.\d+", text)[0]
 
 
@@ -75,7 +74,7 @@ def describe_origin() -> str:
 
 
 def made_by() -> str:
-    """Returns the beginning of a section: this program's command, the day, commit and host."""
+    """Returns the first line of a report: this program's command, the day, commit and host."""
     command = shlex.join([f"tests/bench/{pathlib.Path(sys.argv[0]).name}", *sys.argv[1:]])
     return f"Made by `{command}` {describe_origin()}"
 
@@ -86,11 +85,9 @@ def middle(runs: Iterable[Run], key: Callable[[Run], float]) -> Run:
     return ordered[len(ordered) // 2]
 
 
-def write_section(marker, lines, page=PAGE):
-    """Replaces the text between the two comments of the page that have this name."""
-    page.write_text(re.sub(rf"(<!-- {marker} -->\n).*?(<!-- end {marker} -->)",
-                           lambda found: found[1] + "\n".join(lines) + "\n" + found[2],
-                           page.read_text(), flags=re.S))
+def table(head, rows):
+    """Returns a table in Markdown."""
+    return "\n".join(f"| {' | '.join(row)} |" for row in (head, ["---"] * len(head), *rows)) + "\n"
 
 
 def free_ports(count):
@@ -292,8 +289,8 @@ class Memcached(System):
         super().__init__("memcached", directory, bench)
         self.port = free_ports(1)[0]
         threads = min(4, max(1, len(os.sched_getaffinity(0)) - 1))
-        self.commands = [["memcached", "-l", HOST, "-p", str(self.port), "-m", "1024",
-                          "-t", str(threads), "-u", getpass.getuser()]]
+        self.commands = [[*peer_command("memcached"), "-l", HOST, "-p", str(self.port),
+                          "-m", "1024", "-t", str(threads), "-u", getpass.getuser()]]
 
     def endpoints(self):
         return f"{HOST}:{self.port}"

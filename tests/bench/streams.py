@@ -35,11 +35,11 @@ class Measured:
         print(what, {name: text(figure) for name, figure in found.items()}, flush=True)
 
     def result(self):
-        rows, raw = [], {}
+        rows = []
         for what, (runs, text, key) in self.runs.items():
-            raw[what] = {name: rig.middle((run[name] for run in runs), key) for name in runs[0]}
-            rows.append({"what": what, "etcd": "-", **{name: text(figure) for name, figure in raw[what].items()}})
-        return {"rows": rows, "raw": raw}
+            middle = {name: rig.middle((run[name] for run in runs), key) for name in runs[0]}
+            rows.append({"what": what, "etcd": "-", **{name: text(figure) for name, figure in middle.items()}})
+        return rows
 
 
 class Background:
@@ -59,8 +59,7 @@ class Background:
 
 
 def milliseconds(figure):
-    return f"{figure['after_commit_p50_us'] / 1000:.2f} / {figure['after_commit_p99_us'] / 1000:.2f} ms after the commit, " \
-           f"{figure['p50_us'] / 1000:.2f} / {figure['p99_us'] / 1000:.2f} ms after sending"
+    return f"{figure['p50_us'] / 1000:.1f} / {figure['p99_us'] / 1000:.1f} ms"
 
 
 def fan_out(measured):
@@ -72,22 +71,26 @@ def fan_out(measured):
         found = {system.name: [] for system in systems}
         for _ in range(runs):
             for system in systems:
-                found[system.name].append(system.load("--op=watch", *span, *WATCHERS, *options))
-        found = {name: rig.middle(values, lambda run: run[key]) for name, values in found.items()}
+                try:
+                    found[system.name].append(system.load("--op=watch", *span, *WATCHERS, *options))
+                except SystemExit as error:
+                    if system.name == "kvd":
+                        raise
+                    print(error)  # etcd fails puts on a slow host; it then has no figure in this row
+        found = {name: rig.middle(values, lambda run: run[key]) for name, values in found.items()
+                 if len(values) == runs}
         if any(figure["missing"] for figure in found.values()):
             raise SystemExit(f"events are missing: {found}")
         return found
 
     for connections, rate in ((10, 100), (100, 100), (1000, 100), (100, 500)):
-        found = measure("after_commit_p50_us", f"--rate={rate}", "--pipeline=256", f"--connections={connections}")
-        measured.row(f"1000 watchers of one key on {connections} connections, {rate} puts/s: the last receives it (p50 / p99)",
-                     found, milliseconds)
+        found = measure("p50_us", f"--rate={rate}", "--pipeline=256", f"--connections={connections}")
+        measured.row(f"{connections} connections, {rate} puts/s: p50 / p99", found, milliseconds)
     # With 1,000 such puts, the writes to etcd fail.
     for deep in (64, 256):
         found = measure("events_rate", "--connections=100", f"--pipeline={deep}")
-        measured.row(f"the same on 100 connections, {deep} puts not yet received by all: events delivered", found,
-                     lambda figure: f"{figure['events_rate'] / 1e6:.2f} M/s (kvbench: {figure['cpu']:.2f} of a core), the last receives it "
-                                    f"{figure['p50_us'] / 1000:.1f} ms after sending (p50)")
+        measured.row(f"100 connections, {deep} puts in progress: events", found,
+                     lambda figure: f"{figure['events_rate']:,.0f}/s")
 
 
 def idle(measured):
@@ -254,20 +257,14 @@ GROUPS = {"fan-out": fan_out, "idle": idle, "catch-up": catch_up, "leases": leas
 REPEATED = (catch_up, leases, expiry, steady_expiry)
 
 
-def measure(lab, last):
-    """Measures the groups of --rows, and keeps the others."""
-    groups = last.get("groups", {})
+def measure(lab):
+    """Measures the groups of --rows."""
+    rows = []
     for name, group in GROUPS.items():
         if re.search(lab.options.rows, name):
             measured = Measured(lab)
             for _ in range(lab.options.runs if group in REPEATED else 1):
                 group(measured)
                 lab.stack.close()
-            groups[name] = measured.result()
-    return {"groups": groups}
-
-
-def show(part):
-    rows = [row for name in GROUPS if name in part["groups"] for row in part["groups"][name]["rows"]]
-    return ["| load | kvd | etcd |", "|---|---|---|",
-            *(f"| {row['what']} | {row['kvd']} | {row['etcd']} |" for row in rows)]
+            rows += measured.result()
+    return {"rows": rows}
