@@ -9,15 +9,15 @@ set_property(TEST
     integration/hard_moves integration/inspect integration/keeper_expiry integration/kvctl_config
     integration/kvctl_files integration/kvctl_routing integration/kvctl_users integration/libkv_released
     integration/lines integration/login integration/memcached_binary integration/move integration/move_newest
-    integration/overload integration/peer_strangers integration/peer_tls integration/projects integration/redis_admin
-    integration/redis_expiry integration/redis_large integration/redis_long_strings integration/redis_newest
-    integration/redis_one_address integration/redis_script_sizes integration/redis_semantics integration/redis_types
-    integration/redis_users integration/released integration/repair_from_set integration/shard_backups
-    integration/shard_commands integration/shard_links integration/shard_pubsub integration/short_history
-    integration/silent_leader integration/tls integration/vectors memory/dynamodb_memory memory/memory memory/resharding
-    memory/soak property/machine_packing_test property/machine_snapshot_damage_test property/raft_snapshot_crash_test
-    unit/node_bounds_test unit/node_counts_test unit/node_large_write_test unit/node_lease_test unit/node_snapshots_test
-    unit/node_watch_bounds_test
+    integration/offsite integration/overload integration/peer_strangers integration/peer_tls integration/portable
+    integration/projects integration/redis_admin integration/redis_expiry integration/redis_large
+    integration/redis_long_strings integration/redis_newest integration/redis_one_address integration/redis_script_sizes
+    integration/redis_semantics integration/redis_types integration/redis_users integration/released
+    integration/repair_from_set integration/second_region integration/shard_backups integration/shard_commands
+    integration/shard_links integration/shard_pubsub integration/short_history integration/silent_leader integration/tls
+    integration/vectors memory/dynamodb_memory memory/memory memory/resharding memory/soak property/machine_packing_test
+    property/machine_snapshot_damage_test property/raft_snapshot_crash_test unit/node_bounds_test unit/node_counts_test
+    unit/node_large_write_test unit/node_lease_test unit/node_snapshots_test unit/node_watch_bounds_test
     APPEND PROPERTY LABELS slow)
 
 # .ci/run leaves these to .ci/nightly. They need the most data.

@@ -11,8 +11,8 @@ from ports import free_base
 
 BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 PAGES = ("README.md", "docs/guide/tour.md")
-# The first would start this very test. test_compose.py runs the second.
-SKIPPED = ("tests/run", "docker compose")
+# The first would start this very test. test_compose.py runs the others.
+SKIPPED = ("tests/run", "docker compose", "kvctl()")
 # The second write to a lock, and the status of a cluster of which one node is down.
 REFUSED = ["kvctl put --if-absent lock/backup host-b", "kvctl status"]
 # A block that begins so is typed in a terminal of its own, and what it starts stays.
@@ -89,6 +89,7 @@ def test_tour(tmp_path):
             failed.append((command, rest))
     assert [command for command, _ in failed] == REFUSED, output
     assert "greeting\nhello\n" in output and "user/2\nrobert\n" in output and "\none store\n" in output
+    assert "\tput\tapp/worker\talive\n" in output and "\texpire\tapp/worker\n" in output
     after_kill = output.split("@@ kill -9")[1]
     assert "carol" in after_kill and after_kill.count("carol") >= 3, output
     assert not data.exists()
