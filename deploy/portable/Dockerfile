@@ -10,6 +10,8 @@ RUN if [ -n "$DEBIAN_MIRROR" ]; then \
     fi
 COPY deploy/deps /src/deploy/
 RUN /src/deploy/deps --build --package && rm -rf /var/lib/apt/lists/*
+# The archive also carries libraries of the base image.
+RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get upgrade -y
 COPY . /src
 ARG DEB_BUILD_OPTIONS=
 RUN DEB_CFLAGS_APPEND=-g0 KV_CMAKE_OPTIONS=-DCMAKE_C_FLAGS_RELWITHDEBINFO=-DNDEBUG \

@@ -64,7 +64,8 @@ def host(made, tmp_path_factory):
 
 def test_the_lgpl_libraries_have_their_source(made, host):
     listed = output("tar", "-t", "-f", made / f"kvd-{VERSION}-library-sources.tar")
-    versions = dict(re.findall(r"(\S+)=(\S+)", (host.folder / "licenses/libraries.tsv").read_text()))
+    table = (host.folder / "licenses/libraries.tsv").read_text()
+    versions = dict(re.findall(r"(\S+)=(\S+)", table))
     for name in ("glibc", "systemd", "raft"):
         assert f"/{name}_{versions[name]}.dsc" in listed and re.search(rf"/{name}_.*orig", listed)
 

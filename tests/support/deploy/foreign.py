@@ -16,7 +16,7 @@ ENTER = """
 ip link set lo up
 mount -t proc proc "$1/proc"
 mount --rbind /dev "$1/dev"
-exec chroot --userspec=65534:65534 "$1" /bin/env -i PATH=/bin:/home/bin FOLDER="$2" /bin/sh -euc "$3"
+exec chroot --userspec=65534:65534 "$1" /bin/env -i PATH=/bin:/home/bin FOLDER="$2" sh -euc "$3"
 """
 
 PROLOGUE = """
