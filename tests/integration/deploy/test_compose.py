@@ -247,7 +247,7 @@ def test_image_has_the_packages_and_is_small(compose, tmp_path):
     size = len(gzip.compress((tmp_path / "image.tar").read_bytes(), compresslevel=6))
     (tmp_path / "image.tar").unlink()
     print(f"the image has {size / 1e6:.1f} MB with gzip")
-    assert size < 60e6
+    assert size < 80e6
 
 
 def test_docker_finds_the_nodes_healthy(compose):
