@@ -214,3 +214,23 @@ def test_an_interrupted_copy_is_no_backup(host, s3, tmp_path):
     host.run(PUSH + FETCH)
     assert (host.fetched / NEW).read_bytes() == (host.backups / NEW).read_bytes()
     assert os.listdir(host.backups) == [NEW]
+
+
+def test_files_from_windows(host, s3, tmp_path):
+    (host.backups / NEW).write_bytes(SECRET)
+    remote = host.variables["KVD_BACKUP_REMOTE"] + "\r"
+    assert "KVD_BACKUP_REMOTE has a carriage return" in host.run(PUSH, 1, KVD_BACKUP_REMOTE=remote)
+    host.run(PUSH)
+    key = (tmp_path / "key").read_text()
+    for encoding in "utf-8-sig", "utf-16":
+        (tmp_path / "key").write_text(key, encoding, newline="\r\n")
+        host.run(f"{FETCH}/{encoding}")
+        assert (host.fetched / encoding / NEW).read_bytes() == SECRET
+
+
+def test_a_wrong_place_is_named(host):
+    assert "check its bucket and path" in host.run("kvd-offsite list", 1)
+    for name in OLD, NEW:
+        (host.backups / name).write_bytes(SECRET)
+    assert "newer" not in host.run(f"{PUSH} {FETCH} {NEW}")
+    assert f"also has the newer {NEW}" in host.run(f"{FETCH} {OLD}")
