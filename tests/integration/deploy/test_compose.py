@@ -141,6 +141,7 @@ def make_base_image(docker):
         return
     mirror = own_mirror()
     slim = " ".join(f"--dpkgopt='path-exclude=/usr/share/{name}/*'" for name in ("doc", "info", "locale", "man"))
+    slim += " --dpkgopt='path-include=/usr/share/doc/*/copyright'"
     if not mirror:
         pytest.skip("this machine has no Debian mirror to make the base image from")
     make = subprocess.run(

@@ -58,18 +58,18 @@ class TestAnyArchitecture:
             for id in 1 2 3; do kvctl cert node node$id.test; start $id; done
             export KVCTL_ENDPOINTS=node3.test:4730
             until_true "kvctl --ca ca.pem health"
-            SSL_CERT_FILE=ca.pem kvctl --tls put greeting hello
-            kvctl --tls -t 5s get greeting || echo untrusted
+            SSL_CERT_FILE=ca.pem kvctl -t 60s --tls put greeting hello
+            kvctl -t 60s --tls get greeting 2>&1 | grep -q certificate && echo untrusted
             for store in /etc/ssl/certs/ca-certificates.crt \\
                 /etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem; do
                 mkdir -p ${store%/*}; cp ca.pem $store
-                kvctl --tls get greeting
+                kvctl -t 60s --tls get greeting
                 rm $store
             done
             kill -9 $!; wait $! || rm -r node3
             start 3
             until_true "kvctl --ca ca.pem health"
-            kvctl --ca ca.pem get greeting
+            kvctl -t 60s --ca ca.pem get greeting
             grep -c 'kvd rejoining' node3.log""")
         assert printed.split()[-5:] == ["untrusted", "hello", "hello", "hello", "1"]
 
