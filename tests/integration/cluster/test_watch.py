@@ -268,8 +268,8 @@ def test_too_many_on_one_connection(cluster):
     client = cluster.leader().client()
     for i in range(limit + 1):
         client.send_request(watch=kv.Watch(range=kv.KeyRange(start=b"many/%d" % i), credit=1000))
-    began = set()
-    while len(began) < limit:
+    began, refusal = set(), None
+    while len(began) < limit or refusal is None:
         item = client.receive(STREAM_ITEM)
         if item.end:
             assert item.id == limit + 1 and item.code == kv.BUSY, item
