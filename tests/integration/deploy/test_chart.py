@@ -8,7 +8,7 @@ import subprocess
 import namespaces
 import pytest
 import yaml
-from chart import IMAGE, LOCAL, PASSWORD, Release, render, specs
+from helm_chart import IMAGE, LOCAL, PASSWORD, Release, render, specs
 from control_plane import CHART, ControlPlane, Namespace
 from kubelet import Kubelet
 from kvcluster import KVCTL, LONG, ROOT
