@@ -1,4 +1,4 @@
-# On two cores, tests/run may take 13 minutes from a fresh clone, and .ci/run 40. These labels keep them there.
+# On two cores, tests/run should take at most 13 minutes from a fresh clone, and .ci/run 40.
 
 # A plain tests/run leaves these out. Each takes about ten CPU seconds or more.
 set_property(TEST
