@@ -12,7 +12,7 @@ import textwrap
 import curves
 import rig
 
-PAGES = [rig.PAGE, rig.ROOT / "docs/operations/benchmarks.md",
+PAGES = [rig.PAGE, rig.ROOT / "README.md", rig.ROOT / "docs/operations/benchmarks.md",
          rig.ROOT / "docs/operations/sizing.md"]
 POINTS = rig.PAGE.with_suffix(".json")
 MISSING = "@@"

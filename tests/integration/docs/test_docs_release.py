@@ -31,3 +31,9 @@ def test_the_nightly_workflow_runs_each_part():
     parts = re.search(r"all_parts=\((.*)\)", (ROOT / ".ci" / "nightly").read_text())[1].split()
     job = yaml.safe_load((WORKFLOWS / "nightly.yml").read_text())["jobs"]["nightly"]
     assert {part.split("=")[0] for part in job["strategy"]["matrix"]["part"]} == set(parts)
+
+
+def test_the_manual_is_short():
+    texts = {page: page.read_text() for page in ROOT.glob("docs/**/*.md")}
+    assert [page for page, text in texts.items() if len(text.splitlines()) > 320] == []
+    assert sum(len(text.split()) for text in texts.values()) <= 157000

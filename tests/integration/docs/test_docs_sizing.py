@@ -1,11 +1,9 @@
-"""The steps of docs/operations/sizing.md, and the figures of the README."""
-
-import re
+"""The steps of docs/operations/sizing.md."""
 
 import pytest
 
 from ended import SANITIZE
-from kvcluster import ROOT, Cluster, kv
+from kvcluster import Cluster, kv
 from kvctl_process import run
 
 VALUE = b"v" * (1 << 20)
@@ -36,13 +34,3 @@ def test_a_full_cluster_moves_to_larger_hosts(tmp_path):
         assert 32 < count < 64
         run(cluster.endpoints(), "config", "set", "data-limit", "100MiB")
         assert fill(cluster, count) == 99
-
-
-def test_the_readme_repeats_figures_of_the_benchmarks():
-    cell = re.compile(r"\| (\d[\d,]*(?:/s| ms)?)(?=;| \|)")
-    measured = [set(cell.findall(line))
-                for line in (ROOT / "docs/benchmarks.md").read_text().splitlines()]
-    rows = [set(figures) for line in (ROOT / "README.md").read_text().splitlines()
-            if (figures := cell.findall(line))]
-    assert len(rows) >= 4
-    assert [row for row in rows if not any(row <= other for other in measured)] == []
