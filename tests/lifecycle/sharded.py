@@ -75,6 +75,7 @@ def upgrade(life):
         steps.restart_with_this_build(life, shard)
         shard.operate("cluster", "upgrade")
         life.settle()
+    life.start_services()
 
 
 def grow(life, release=None):
