@@ -33,14 +33,31 @@ bool kv_replica_snapshot_makes_room(const struct kv_replica *r)
                2 * r->options.ops->state.bytes(r->options.arg) + log_reserve_bytes(r);
 }
 
+static uint64_t unwritten_bytes(const struct kv_snapshots *s)
+{
+    const uint64_t next = kv_snapshots_next_bytes(s);
+
+    return next - kv_min_u64(next, s->take.written_bytes);
+}
+
+/* With less than this free the disk is short. A running snapshot may use the reserve, as long as
+ * its remainder fits beside the log's reserve. */
+static uint64_t needed_bytes(const struct kv_replica *r)
+{
+    const uint64_t reserve = kv_replica_reserve_bytes(r);
+
+    return r->snapshots.take.under_way
+               ? kv_min_u64(reserve, unwritten_bytes(&r->snapshots) + log_reserve_bytes(r))
+               : reserve;
+}
+
 /* With less than this free the disk is tight. The next snapshot must fit beside the reserve, and so
  * must the log that is written until a smaller snapshot has made room. */
 static uint64_t ample_bytes(const struct kv_replica *r)
 {
     const uint64_t next = kv_snapshots_next_bytes(&r->snapshots);
-    const uint64_t unwritten = next - kv_min_u64(next, r->snapshots.take.written_bytes);
 
-    return kv_max_u64(kv_replica_reserve_bytes(r), next) + unwritten +
+    return kv_max_u64(kv_replica_reserve_bytes(r), next) + unwritten_bytes(&r->snapshots) +
            next / KV_SNAPSHOT_LOG_TIMES + 2 * log_reserve_bytes(r);
 }
 
@@ -57,8 +74,7 @@ static enum kv_room room_of(const struct kv_replica *r, int64_t free_bytes)
     }
     /* An older snapshot goes now. Its removal may have ended during the look. */
     spare_bytes = kv_max_u64(r->space_check.spare_bytes, kv_snapshots_spare_bytes(&r->snapshots));
-    return (uint64_t)free_bytes + spare_bytes >= kv_replica_reserve_bytes(r) ? KV_ROOM_TIGHT
-                                                                             : KV_ROOM_SHORT;
+    return (uint64_t)free_bytes + spare_bytes >= needed_bytes(r) ? KV_ROOM_TIGHT : KV_ROOM_SHORT;
 }
 
 /* Leadership goes to a member that has room, if one is connected; each look at the disk tries once.

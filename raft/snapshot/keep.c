@@ -95,7 +95,8 @@ uint64_t kv_snapshots_newest_bytes(const struct kv_snapshots *s)
 
 uint64_t kv_snapshots_next_bytes(const struct kv_snapshots *s)
 {
-    const uint64_t state = s->options.state->bytes(s->options.state_arg);
+    const uint64_t state = kv_max_u64(s->options.state->bytes(s->options.state_arg),
+                                      s->take.under_way ? s->take.state_bytes : 0);
     const uint64_t grown = state - kv_min_u64(state, s->state_bytes);
 
     return kv_min_u64(state, kv_snapshots_newest_bytes(s) + grown);

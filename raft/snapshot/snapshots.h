@@ -221,7 +221,8 @@ struct kv_kept_snapshot *
 kv_snapshots_find(struct kv_snapshots *snapshots, uint64_t index, uint64_t term);
 /* 0: there is none. */
 uint64_t kv_snapshots_newest_bytes(const struct kv_snapshots *snapshots);
-/* Estimates the file of a snapshot of the present state. What is new counts as incompressible. */
+/* Estimates the file of a snapshot of the present state, or of the running snapshot if that is
+ * larger. What is new counts as incompressible. */
 uint64_t kv_snapshots_next_bytes(const struct kv_snapshots *snapshots);
 /* The file is complete and synced: keeps it, in place of all when it is installed. */
 void kv_snapshots_keep(struct kv_snapshots *snapshots,

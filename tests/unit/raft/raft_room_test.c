@@ -1,5 +1,5 @@
-/* What a leader believes of the disks of its followers. It cuts history and refuses writes when
- * they are short. The test plays the peers of node 1. */
+/* What a leader believes of its own disk and those of its followers. It cuts history and refuses
+ * writes when they are short. The test plays the peers of node 1. */
 #include "tests/support/c/raft/replica_fixture.h"
 
 #include <setjmp.h>
@@ -84,6 +84,47 @@ static void a_report_ends_with_its_term(void **state)
     assert_true(kv_replica_has_room(rig.replica));
 }
 
+static enum kv_room room_with(uint64_t free_mib)
+{
+    fake_disk_set_size(rig.disk, fake_disk_used(rig.disk) + free_mib * KV_MIB);
+    kv_replica_check_space(rig.replica);
+    replica_rig_settle(&rig);
+    return rig.replica->room;
+}
+
+/* The state and the newest snapshot have 1,000 MiB. The next snapshot has written 900 MiB. */
+static void pretend_running_snapshot(void)
+{
+    struct kv_snapshots *s = &rig.replica->snapshots;
+
+    replica_rig_settle(&rig);
+    rig.state_bytes = s->state_bytes = s->take.state_bytes = UINT64_C(1000) * KV_MIB;
+    s->n_kept = 1;
+    s->kept[0].descriptor.size_bytes = rig.state_bytes;
+    s->take.under_way = true;
+    s->take.written_bytes = UINT64_C(900) * KV_MIB;
+}
+
+static void a_running_snapshot_may_use_the_reserve(void **state)
+{
+    (void)state;
+    pretend_running_snapshot();
+    assert_int_equal(room_with(100 + 64), KV_ROOM_TIGHT);
+    assert_int_equal(room_with(100), KV_ROOM_SHORT);
+    rig.replica->snapshots.take.under_way = false;
+    assert_int_equal(room_with(999), KV_ROOM_SHORT);
+}
+
+/* A disk that is not tight at the end of a snapshot keeps the log before that snapshot. */
+static void a_cut_of_history_does_not_shrink_a_running_snapshot(void **state)
+{
+    (void)state;
+    pretend_running_snapshot();
+    rig.state_bytes /= 2;
+    assert_int_equal(room_with(1300), KV_ROOM_TIGHT);
+    assert_int_equal(room_with(1500), KV_ROOM_ENOUGH);
+}
+
 int main(void)
 {
 #define CASE(name) cmocka_unit_test_setup_teardown(name, open_leader, close_healthy_replica)
@@ -93,6 +134,8 @@ int main(void)
         CASE(the_answer_to_an_older_leader_reports_the_disk_as_it_is),
         CASE(that_answer_of_an_older_release_is_no_full_disk),
         CASE(a_report_ends_with_its_term),
+        CASE(a_running_snapshot_may_use_the_reserve),
+        CASE(a_cut_of_history_does_not_shrink_a_running_snapshot),
     };
 #undef CASE
 
