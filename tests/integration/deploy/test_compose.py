@@ -272,13 +272,16 @@ def test_the_first_commands_of_the_readme(compose):
     redis = ["redis-cli", "-p", compose.environment["KVD_REDIS_PORT_1"]]
     assert subprocess.check_output([*redis, "set", "greeting", "hello"]) == b"OK\n"
     assert Etcdctl(compose.ports[:1])("get greeting") == "greeting\nhello\n"
-    assert compose("run", "--rm", "-T", "kvctl", "get", "greeting").stdout == "hello\n"
+    assert type_in(compose, "kvctl get greeting") == "hello\n"
 
 
-def test_kvctl_writes_a_file_of_the_host(compose, tmp_path):
-    (tmp_path / "deploy").symlink_to(ROOT / "deploy")
-    type_in(compose, block_of("containers.md", "--user"), cwd=tmp_path)
-    assert (tmp_path / "backup.snap").stat().st_uid == os.getuid()
+def test_kvctl_reads_a_pipe_but_not_what_is_typed_ahead(compose, tmp_path):
+    keyboard, terminal = os.openpty()
+    with open(keyboard, "wb", buffering=0) as typed, open(terminal) as stdin:
+        typed.write(b"ahead\n")
+        output = type_in(compose, 'kvctl count --prefix a; read -t 1 line; printf $line | kvctl put line -; kvctl get line',
+                         cwd=tmp_path, stdin=stdin)
+    assert output.endswith("ahead\n")
 
 
 def test_a_sentinel_client_of_the_host_gets_a_published_port(compose):
@@ -475,10 +478,11 @@ def block_of(page, words):
     return next(block for block in BLOCK.findall(text) if words in block)
 
 
-def type_in(compose, text, cwd=ROOT):
+def type_in(compose, text, cwd=ROOT, stdin=subprocess.DEVNULL):
     """Only the project is another."""
-    compose.docker("bash", "-ec", text.replace("deploy_", "kvdtest_"), cwd=cwd,
-                   env={**compose.environment, "COMPOSE_PROJECT_NAME": "kvdtest"})
+    environment = {**compose.environment, "COMPOSE_PROJECT_NAME": "kvdtest", "PATH": f"{ROOT}/deploy/docker:{PATH}"}
+    return compose.docker("bash", "-ec", text.replace("deploy_", "kvdtest_"), cwd=cwd, stdin=stdin,
+                          env=environment).stdout
 
 
 def voters(compose, through):
@@ -496,6 +500,32 @@ def test_a_container_with_an_empty_volume_rejoins(compose):
         assert "blue" in compose.kvctl("node3", "get", "color").stdout
         wait_for("healthy node3", lambda: compose.healthy("node3"))
         assert compose.inspect("node3")["RestartCount"] == 0
+    finally:
+        compose("down", "-v", check=False)
+
+
+def test_a_backup_of_the_host_is_restored(compose, tmp_path):
+    """After the end of the cluster before."""
+    (tmp_path / "deploy").symlink_to(ROOT / "deploy")
+    backup, restore = tmp_path / "backup.snap", block_of("containers.md", "kvd restore")
+    try:
+        compose("up", "-d", "--no-build")
+        wait_for("healthy nodes", lambda: compose.healthy(*compose.NODES))
+        compose.kvctl("node1", "put", "color", "blue")
+        type_in(compose, block_of("containers.md", "snapshot save"), cwd=tmp_path)
+        assert backup.stat().st_uid == os.getuid()
+        compose.kvctl("node1", "put", "color", "red")
+
+        sound = backup.read_bytes()
+        backup.write_bytes(sound[:-1])
+        with pytest.raises(AssertionError):
+            type_in(compose, restore, cwd=tmp_path)
+        assert compose.kvctl("node3", "get", "color").stdout == "red\n"
+
+        backup.write_bytes(sound)
+        type_in(compose, restore, cwd=tmp_path)
+        wait_for("three new voters", lambda: voters(compose, "node1") == ["4", "5", "6"])
+        assert compose.kvctl("node3", "get", "color").stdout == "blue\n"
     finally:
         compose("down", "-v", check=False)
 

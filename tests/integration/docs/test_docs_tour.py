@@ -12,7 +12,7 @@ from ports import free_base
 BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 PAGES = ("README.md", "docs/guide/tour.md")
 # The first would start this very test. test_compose.py runs the others.
-SKIPPED = ("tests/run", "docker compose", "kvctl()")
+SKIPPED = ("tests/run", "docker compose", 'export PATH="$PWD/deploy/docker')
 # The second write to a lock, and the status of a cluster of which one node is down.
 REFUSED = ["kvctl put --if-absent lock/backup host-b", "kvctl status"]
 # A block that begins so is typed in a terminal of its own, and what it starts stays.
