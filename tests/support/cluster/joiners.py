@@ -3,7 +3,7 @@
 import subprocess
 
 import ended
-from kvcluster import (HOST, KVD, PATIENCE_S, SMALL_SEGMENTS, Client, choose_threads, kv, run_kvctl,
+from kvcluster import (HOST, KVD, PATIENCE_S, SMALL_SEGMENTS, Client, for_any_host, kv, run_kvctl,
                        wait_until)
 from ports import free_ports
 
@@ -24,7 +24,7 @@ class Joiner:
                    "--http-listen=", *options]
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(
-                choose_threads(command), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+                for_any_host(command), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         return self
 
     def join(self, member, *options):

@@ -32,7 +32,7 @@ WITH_REDIS = f"--redis-listen={HOST}:0"
 # A new node fills two segments with zeros, which is most of the cost of its start. This is the
 # smallest size. The nodes of deploy/up, of the image and of test_service.py have the default.
 SMALL_SEGMENTS = "--wal-segment-size=20MiB"
-# Most hosts have enough cores for network threads. See choose_threads().
+# Most hosts have enough cores for network threads. See for_any_host().
 THREADS = "--net-threads=2"
 NO_THREADS = "--net-threads=0"
 # For a test that needs one leader throughout: a busy host then causes no election.
@@ -94,15 +94,18 @@ def suspend(process):
     wait_until(lambda: process.poll() is not None or is_stopped(process), "the process stops")
 
 
-def choose_threads(command):
-    """Returns a node's command, changed so that a test has the same network threads on each host.
+def for_any_host(command):
+    """Returns a node's command, changed so that a test has the same ports and threads on each host.
 
-    A node of this build gets THREADS, unless the command has that option. The value 0 means
+    A node of this build has no Redis port unless the command names one: deploy/up needs the default.
+    It gets THREADS, unless the command has that option. The value 0 means
     automatic, so a node with NO_THREADS is pinned to two cores. Released builds, benchmarks and
     recordings keep kvd's default."""
     words = list(map(str, command))
     if KVD not in words or "PYTEST_CURRENT_TEST" not in os.environ:
         return words
+    if not any(word.startswith(("--redis-listen", "--listen-redis")) for word in words):
+        words.append("--redis-listen=")
     chosen = [word for word in words if word.startswith("--net-threads=")]
     if not chosen:
         return [*words, THREADS]
@@ -204,7 +207,7 @@ class Node:
         self.said = self.log
         self.ports_file.unlink(missing_ok=True)
         with open(self.log, "ab") as log:
-            self.process = subprocess.Popen(choose_threads(self.command(*options)),
+            self.process = subprocess.Popen(for_any_host(self.command(*options)),
                                             stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         if wait:
             wait_until(lambda: self.ports_file.exists() or not self.is_running(), f"node {self.number} listens")

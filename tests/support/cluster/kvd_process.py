@@ -5,7 +5,7 @@ import re
 import subprocess
 
 import ended
-from kvcluster import HOST, KVD, SMALL_SEGMENTS, choose_threads, run_kvctl, wait_until
+from kvcluster import HOST, KVD, SMALL_SEGMENTS, for_any_host, run_kvctl, wait_until
 
 
 class Kvd:
@@ -18,7 +18,7 @@ class Kvd:
         listen = [f"--{name}-listen={HOST}:0" for name in ("client", "peer", "http")]
         with open(log, "w") as output:
             self.process = subprocess.Popen(
-                choose_threads([KVD, "--data-dir", self.folder / "data", *listen,
+                for_any_host([KVD, "--data-dir", self.folder / "data", *listen,
                                 "--ports-file", file, SMALL_SEGMENTS, *self.options]),
                 stdout=output, stderr=output, stdin=subprocess.DEVNULL)
         try:
