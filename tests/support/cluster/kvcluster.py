@@ -104,7 +104,7 @@ def for_any_host(command):
     words = list(map(str, command))
     if KVD not in words or "PYTEST_CURRENT_TEST" not in os.environ:
         return words
-    if not any(word.startswith(("--redis-listen", "--listen-redis")) for word in words):
+    if not any(word.startswith("--redis-listen") for word in words):
         words.append("--redis-listen=")
     chosen = [word for word in words if word.startswith("--net-threads=")]
     if not chosen:

@@ -19,7 +19,7 @@ class Kvd:
         with open(log, "w") as output:
             self.process = subprocess.Popen(
                 for_any_host([KVD, "--data-dir", self.folder / "data", *listen,
-                                "--ports-file", file, SMALL_SEGMENTS, *self.options]),
+                              "--ports-file", file, SMALL_SEGMENTS, *self.options]),
                 stdout=output, stderr=output, stdin=subprocess.DEVNULL)
         try:
             wait_until(lambda: file.exists() or self.process.poll() is not None, "kvd listens")
