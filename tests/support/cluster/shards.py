@@ -85,8 +85,10 @@ class Move:
             read = kv.MoveRead(id=self.id, position=self.position)
             piece = self.source.must(move_read=read).move_read
             written = self.target.must(move_write=kv.MoveWrite(id=self.id, piece=piece)).move_write
-            self.position, self.is_taken = piece.next_position, written.outcome == kv.MOVE_TAKEN
-            if piece.caught_up and not piece.is_final:
+            self.is_taken = written.outcome == kv.MOVE_TAKEN
+            # The target begins another pass if the TTLs of this one are late.
+            self.position = self.target.state().move.position
+            if piece.caught_up and not piece.is_final and self.position == piece.next_position:
                 break
 
     def fence(self):
