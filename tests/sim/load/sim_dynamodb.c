@@ -22,6 +22,9 @@ enum {
     BODY_BYTES = 4096,
     SEGMENT_BYTES = 256 * KV_KIB, /* an entry may have a step of a job from each client */
     SNAPSHOT_BYTES = 32 * KV_KIB,
+    /* With the tables and their history, a snapshot has up to 1.5 MB. */
+    SLICE_BYTES = 32 * KV_KIB,
+    BULK_BYTES_PER_MS = 100,
 };
 
 #define NUMBER "{'N':'%" PRId64 "'}"
@@ -705,6 +708,8 @@ void sim_dynamodb_choose(struct sim *sim)
     profile->is_upgraded = false; /* the calls need version 10 of the machine */
     profile->segment_bytes = kv_max_u64(profile->segment_bytes, SEGMENT_BYTES);
     profile->snapshot_log_bytes += SNAPSHOT_BYTES;
+    profile->snapshot_slice_bytes += profile->snapshot_slice_bytes > 0 ? SLICE_BYTES : 0;
+    profile->bulk_bytes_per_ms = kv_max_u64(profile->bulk_bytes_per_ms, BULK_BYTES_PER_MS);
 }
 
 void sim_dynamodb_begin(struct sim *sim)

@@ -128,13 +128,6 @@ static void fail_not_whole(struct sim *sim, const char *when)
     sim_fail(sim, "no progress %s: %s%s", when, missing ? missing : "calls are pending", text);
 }
 
-/* The rate of snapshot transfers stays low after the faults. A snapshot has up to about 1 MiB. */
-static uint64_t heal_max_ms(const struct sim *sim)
-{
-    return (sim->profile.n_first > 0 ? MEMBERS_MAX_MS : HEAL_MAX_MS) +
-           KV_MIB / sim->profile.bulk_bytes_per_ms;
-}
-
 /* A judgement that knows nothing of the log: the search for an order, and the model of the store.
  */
 static void judge(struct sim *sim)
@@ -258,7 +251,7 @@ bool sim_run(struct sim *sim)
     for_all(sim, begin_load_and_faults);
     (void)sim_run_until(sim, NULL, sim->profile.duration_ms);
     for_all(sim, end_faults);
-    if (!sim_run_until(sim, is_whole, heal_max_ms(sim))) {
+    if (!sim_run_until(sim, is_whole, sim->profile.n_first > 0 ? MEMBERS_MAX_MS : HEAL_MAX_MS)) {
         fail_not_whole(sim, "after the faults had ended");
     }
     for_all(sim, end_load);
