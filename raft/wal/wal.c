@@ -17,6 +17,7 @@ enum {
     IDLE_MS = 1000,
     SEGMENT_BYTES_MIN = 4096,
     KEPT_BATCH_BYTES = 4 * 1024 * 1024, /* a larger buffer is not kept for the next batch */
+    IDLE_BATCH_BYTES = 64 * 1024,       /* the same while the node is idle */
     LENT_SHARE = KV_WAL_SEGMENT_BYTES / KV_COPY_BYTES_MAX, /* of a segment: more is not copied */
 };
 /* A segment always keeps room for the record that names the next, and before it for one that
@@ -99,12 +100,15 @@ static void free_batch(struct kv_wal_batch *batch)
     }
 }
 
-/* Keeps one for the next, unless it grew large. */
+/* Keeps one for the next, unless it grew large. An idle leader logs the time once a second, so its
+ * batch can be in use at each tick. */
 static void retire_batch(struct kv_wal *wal, struct kv_wal_batch *batch)
 {
+    const size_t kept_bytes = kv_budget_is_idle() ? IDLE_BATCH_BYTES : KEPT_BATCH_BYTES;
+
     wal->queued_bytes -= kv_wal_batch_bytes(batch);
     return_lent(batch);
-    if (wal->free_batch || batch->data.capacity > KEPT_BATCH_BYTES) {
+    if (wal->free_batch || batch->data.capacity > kept_bytes) {
         free_batch(batch);
     } else {
         wal->free_batch = batch;
