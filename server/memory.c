@@ -80,7 +80,7 @@ static bool look_at_work(struct kv_memory *memory, uint64_t now_ms)
         (cpu_ms - memory->cpu_ms) * IDLE_CPU_SHARE > (span_ms > LOOK_MS ? span_ms : LOOK_MS)) {
         memory->busy_ms = now_ms;
         /* The work of a trim is no reason for more trims. */
-        memory->idle_trims = memory->trimmed_ms == memory->looked_ms ? memory->idle_trims : 0;
+        memory->idle_looks = memory->trimmed_ms == memory->looked_ms ? memory->idle_looks : 0;
     } else if (span_ms < LOOK_MS) {
         return false;
     }
@@ -96,13 +96,15 @@ static bool must_trim_idle(struct kv_memory *memory, uint64_t other, uint64_t no
         return false;
     }
     if (other - memory->other_bytes > IDLE_TRIM_BYTES) {
-        memory->idle_trims = 0;
+        memory->idle_looks = 0;
     }
-    if (!kv_budget_is_idle() || memory->idle_trims == IDLE_TRIMS) {
+    if (!kv_budget_is_idle()) {
         return false;
     }
-    memory->idle_trims++;
-    return true;
+    /* A slow disk or peer can delay the freeing of a buffer, which no count shows. So the trims go
+     * on at intervals that double. */
+    memory->idle_looks++;
+    return memory->idle_looks <= IDLE_TRIMS || __builtin_popcountll(memory->idle_looks) == 1;
 }
 
 void kv_memory_turn(struct kv_memory *memory, const struct kv_node *node, uint64_t now_ms)

@@ -11,7 +11,7 @@ struct kv_memory {
     uint64_t other_bytes;       /* the least that nobody has counted since the last trim */
     uint64_t looked_ms, cpu_ms; /* the time and the process's CPU time at the last look at both */
     uint64_t busy_ms;           /* the last look that found the process busy */
-    unsigned idle_trims;        /* since then, or since uncounted memory has grown */
+    uint64_t idle_looks;        /* since then, or since uncounted memory has grown */
 };
 
 /* Sets the limit of the budget; 0: none. Before other threads start. */

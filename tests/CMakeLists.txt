@@ -123,6 +123,8 @@ kv_arena_alloc=scarce_arena_alloc;kv_buf_reserve=scarce_buf_reserve;kv_shared_ne
 kv_machine_open=scarce_machine_open;kv_machine_view_open=scarce_view_open;kv_machine_loader_open=scarce_loader_open")
 endif()
 
+target_sources(node_idle_test PRIVATE ${CMAKE_SOURCE_DIR}/server/memory.c)
+
 # A program of libkv's locks, barriers, elections and flags that the integration tests direct.
 add_executable(kv_coordination_play integration/clients/coordination_play.c)
 target_link_libraries(kv_coordination_play PRIVATE kv)
