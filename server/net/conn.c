@@ -103,6 +103,7 @@ KV_INLINE void kv_conn_request_done(struct kv_conn *conn, struct kv_net_request 
         kv_usage_end(request);
     }
     conn->memory.request_bytes -= request->held_bytes;
+    conn->thread->memory.request_bytes -= request->held_bytes;
     conn->memory.n_requests -= request->held_bytes > 0;
     request->protocol->done(conn, request);
     conn->n_requests--;

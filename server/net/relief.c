@@ -113,18 +113,28 @@ static void await_place(struct kv_conn *conn)
 }
 
 /* The places get a sixteenth of the share: the fewer they are, the sooner each request is whole.
- * There is only one while whole requests take a quarter of the share. */
+ * There is only one while whole requests take a quarter of the share. Even one can be read faster
+ * than the log is written, so there is none while requests that end soon take half of the share. */
+static bool has_free_place(const struct kv_net_thread *thread)
+{
+    const struct kv_thread_memory *memory = &thread->memory;
+    const uint64_t share = kv_budget_client_share(), n_threads = thread->server->n_threads;
+
+    if (memory->n_places == 0) {
+        return memory->request_bytes * n_threads < share / 2;
+    }
+    return memory->n_places * KV_CONNECTION_KEEP_BYTES * n_threads < share / 16 &&
+           kv_budget_charged(KV_BUDGET_REQUESTS) < share / 4;
+}
+
 static void give_places(struct kv_net_thread *thread)
 {
     struct kv_thread_memory *memory = &thread->memory;
-    const uint64_t place_bytes = KV_CONNECTION_KEEP_BYTES * thread->server->n_threads;
 
     while (!kv_dlist_is_empty(&memory->awaiting)) {
         struct kv_conn *conn = KV_DLIST_FIRST(&memory->awaiting, struct kv_conn, memory.place_link);
 
-        if (memory->n_places > 0 &&
-            (memory->n_places * place_bytes >= kv_budget_client_share() / 16 ||
-             kv_budget_charged(KV_BUDGET_REQUESTS) >= kv_budget_client_share() / 4)) {
+        if (!has_free_place(thread)) {
             kv_net_thread_tick_fast(thread);
             return;
         }

@@ -35,6 +35,7 @@ struct kv_thread_memory {
     bool has_slowed;
     struct kv_dlist awaiting; /* connections without a place, the first comer first */
     size_t n_places;          /* that are held */
+    size_t request_bytes;     /* the sum over its connections */
 };
 
 /* Frees buffers that are empty and large, and charges what the connection holds. */

@@ -128,6 +128,7 @@ static void charge(struct kv_net_request *request, const struct kv_decoded_reque
     if (!request->is_stream && !kv_command_waits(decoded->request)) {
         request->held_bytes = bytes > 0 ? (uint32_t)bytes : 1;
         request->conn->memory.request_bytes += request->held_bytes;
+        request->conn->thread->memory.request_bytes += request->held_bytes;
         request->conn->memory.n_requests++;
     }
 }

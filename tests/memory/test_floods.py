@@ -148,7 +148,7 @@ def test_a_crowd_of_writers_is_served_within_the_share_of_sockets(tmp_path, thre
         kernel, counted = map(max, zip(*held))
         assert kernel <= 256 * MIB / 8
         assert counted >= kernel / 2
-        assert replies[b"+OK"] >= 0.9 * replies.total(), replies
+        assert replies[b"+OK"] >= 0.99 * replies.total(), replies
         kvcluster.wait_until(lambda: node.part_bytes("sockets") < MIB, "the count falls")
 
 
