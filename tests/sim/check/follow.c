@@ -411,12 +411,12 @@ static void demand(struct judging *judging, int64_t revision, const char *what)
 }
 
 /* What ends together is told by (deadline, key); two leases, or a lease and a key, that end in the
- * same ms have no order. */
+ * same ms have no order. Keys that a write names expire in the order of that request. */
 static void judge_order(struct judging *judging, const struct true_event *event)
 {
     const struct true_event *last = judging->expired;
 
-    if (!event->by_time || event->after) {
+    if (!event->by_time || event->after || event->is_named) {
         return;
     }
     KV_REACHED("watch-expiry");

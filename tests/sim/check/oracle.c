@@ -345,8 +345,13 @@ static void expire_named(struct oracle *oracle, const Kv__Request *request)
 
     if (oracle->truth && machine->has_backlog &&
         kv_command_validate(request, &machine->settings, &(struct kv_error){0}) == 0) {
+        const size_t first = oracle->truth->n_events;
+
         kv_machine_expire_named(machine, request);
         truth_look(oracle->truth, machine, true);
+        for (size_t i = first; i < oracle->truth->n_events; i++) {
+            oracle->truth->events[i].is_named = true;
+        }
     }
 }
 

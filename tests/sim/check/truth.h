@@ -51,6 +51,7 @@ struct true_event {
     bool by_time;       /* its time, or its lease's, was over; not a command's doing */
     bool by_revocation; /* of its lease, by an earlier command: it had its turn now */
     bool by_fields;     /* a hash whose own time was not over */
+    bool is_named;      /* it expired before its turn, because a write named it (M20) */
     bool is_hidden;     /* its shard did not serve the key then */
     bool is_fenced;     /* it is hidden by a fence, whose move is still open */
     bool is_unfenced;   /* that move was cancelled, so watches of the key get the event */
