@@ -1,7 +1,7 @@
 // node workers.js PORT: rounds of BullMQ and of ioredis until the input ends. Prints a line for each.
 const assert = require("assert");
 const { Queue, Worker } = require("bullmq");
-const { Cluster } = require("ioredis");
+const { Cluster, Redis } = require("ioredis");
 
 const seed = { host: "127.0.0.1", port: Number(process.argv[2]) };
 const patience = { maxRedirections: 1000, retryDelayOnMoved: 10, slotsRefreshTimeout: 30000 };
@@ -9,6 +9,12 @@ const connect = () => new Cluster([seed], patience);
 const TAGS = [..."abcdef"];
 let runs = true;
 process.stdin.resume().on("end", () => (runs = false));
+
+// ioredis drops the promise of ASKING. Its rejection at a dead node would end the process.
+const asking = Redis.prototype.asking;
+Redis.prototype.asking = function () {
+  return asking.call(this).catch((error) => assert.equal(error.message, "Connection is closed."));
+};
 
 // ioredis repeats the commands of a connection that has ended. Only those may be done twice.
 async function lists() {
@@ -20,13 +26,17 @@ async function lists() {
     if (error.message === "Connection is closed.") repeated.add(String(n));
     handleError.call(client, error, ...rest);
   };
-  // It leaves an unanswered EXEC to the program.
+  // It leaves an unanswered EXEC to the program. It also repeats an ASK to a dead node without a
+  // pause, until maxRedirections. That transaction has done nothing.
   const inMulti = (key) => client.multi().rpush(key, n).llen(key).exec().catch((error) => {
-    assert.equal(error.name, "AbortError", error);
-    repeated.add(String(n));
+    if (!(/^EXECABORT /.test(error.message) && /^ASK /.test(error.previousErrors[0].message))) {
+      assert.equal(error.name, "AbortError", error);
+      repeated.add(String(n));
+    }
     return inMulti(key);
   });
-  const keys = [...TAGS.map((tag) => `list{${tag}}`), "home/{a}", "home/{b}"];
+  // The tag 06S has slot 0, so that key gets ASK from the start.
+  const keys = [...TAGS.map((tag) => `list{${tag}}`), "home/{a}", "home/{b}", "home/{06S}"];
   for (; runs; n++) {
     await Promise.all(keys.map((key) => (n % 2 ? client.rpush(key, n) : inMulti(key))));
     console.log("ioredis");
