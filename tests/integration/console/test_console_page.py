@@ -42,6 +42,7 @@ def put_all(node, keys):
 
 def show_keys(browser, node, prefix):
     browser.open(url_of(node, "/console/#keys"))
+    browser.wait_for("#verdict", "voters")  # it moves the buttons
     browser.enter("#keys-prefix", prefix)
 
 

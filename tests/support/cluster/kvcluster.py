@@ -97,7 +97,7 @@ def suspend(process):
 def for_any_host(command):
     """Returns a node's command, changed so that a test has the same ports and threads on each host.
 
-    A node of this build has no Redis port unless the command names one: deploy/up needs the default.
+    A node of this build has no Redis port unless the command names one: deploy/up needs port 4703.
     It gets THREADS, unless the command has that option. The value 0 means
     automatic, so a node with NO_THREADS is pinned to two cores. Released builds, benchmarks and
     recordings keep kvd's default."""
