@@ -183,6 +183,7 @@ struct kv_net_handler {
      * a proof. */
     void (*connected)(void *arg, uint64_t peer_id);
     void (*disconnected)(void *arg, uint64_t peer_id, bool reset);
+    /* At each new connection to or from the peer, except a bulk one. */
     void (*peer_info)(void *arg, uint64_t peer_id, const struct kv_peer_info *info);
 };
 

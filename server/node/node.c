@@ -127,6 +127,10 @@ static void on_peer_info(void *arg, uint64_t peer_id, const struct kv_peer_info 
     struct kv_node_peer *peer = kv_node_peer(node, peer_id);
 
     if (peer) {
+        /* The peer may have lost its connection to this node while the opposite one stayed. Then it
+         * has dropped its replies, and this node's waiting pops and filter of channels. */
+        kv_node_forward_lost(node, peer_id);
+        peer->sent_subscribed = 0;
         peer->machine_version = info->machine_version;
         kv_node_version_heard(node);
         node->again = true;

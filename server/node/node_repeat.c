@@ -23,7 +23,9 @@ void kv_node_repeat_forwarded(struct kv_node *node, uint64_t leader_id)
 {
     struct kv_op *op = node->lists[KV_OP_FORWARDED].last;
 
-    node->repeat_ms = UINT64_MAX;
+    if (leader_id == 0) {
+        node->repeat_ms = UINT64_MAX;
+    }
     while (op) {
         struct kv_op *before = op->prev;
 

@@ -126,6 +126,11 @@ void sim_net_on_connect(struct sim *sim, const struct sim_event *event)
                                                    "",
                                                    sim->nodes[event->peer].version});
     from->handler.connected(from->handler.arg, event->peer);
+    to->handler.peer_info(
+        to->handler.arg,
+        event->node,
+        &(struct kv_peer_info){sim->addresses[event->node - 1], "", from->version});
+    sim_node_turn(to);
 }
 
 void sim_net_on_disconnect(struct sim *sim, const struct sim_event *event)

@@ -294,6 +294,13 @@ static void on_connect_event(struct cluster *cluster, const struct event *event)
                                                    "",
                                                    to->version ? to->version : KV_MACHINE_VERSION});
     from->handler.connected(from->handler.arg, event->peer);
+    to->handler.peer_info(
+        to->handler.arg,
+        event->node,
+        &(struct kv_peer_info){cluster->addresses[event->node - 1],
+                               "",
+                               from->version ? from->version : KV_MACHINE_VERSION});
+    kv_node_turn(to->node);
 }
 
 /* True when the node had something to do. */

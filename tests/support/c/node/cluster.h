@@ -66,6 +66,8 @@ void cluster_stall(struct cluster *cluster, unsigned node, enum cluster_worker w
 /* Cuts or mends the way from one node to another. */
 void cluster_cut(struct cluster *cluster, unsigned from, unsigned to, bool cut);
 void cluster_isolate(struct cluster *cluster, unsigned node, bool isolated);
+/* Ends the connection that `from` has dialed. The opposite one stays. */
+void cluster_lose_link(struct cluster *cluster, unsigned from, unsigned to);
 struct kv_node *cluster_node(struct cluster *cluster, unsigned node);
 struct kv_node_status cluster_status(struct cluster *cluster, unsigned node);
 

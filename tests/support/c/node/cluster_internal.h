@@ -73,7 +73,6 @@ uint64_t cluster_push_event(struct cluster *cluster, struct event event); /* its
 struct event cluster_pop_event(struct cluster *cluster);
 uint64_t cluster_random_delay_ns(struct cluster *cluster);
 void cluster_try_connect(struct cluster *cluster, unsigned from, unsigned to);
-void cluster_lose_link(struct cluster *cluster, unsigned from, unsigned to);
 struct kv_env cluster_env_of(struct sim_node *node);
 
 /* --- cluster_requests.c: how a node's answers come back --- */

@@ -142,12 +142,33 @@ static void test_the_leader_hands_over(void **state)
     }
 }
 
+static void test_only_the_connection_of_the_replies_is_lost(void **state)
+{
+    struct cluster *cluster = new_cluster(1);
+    const unsigned leader = cluster_leader(cluster), node = leader % 3 + 1;
+    const uint64_t session = open_session(cluster);
+
+    (void)state;
+    for (unsigned i = 1; i <= 100; i++) {
+        struct cluster_request *sent = add_one(cluster, node, session, i);
+
+        cluster_run_us(cluster, 20 * i);
+        cluster_lose_link(cluster, leader, node);
+        assert_int_equal(cluster_await(cluster, sent, 500), KV__CODE__OK);
+        assert_int_equal(sent->reply->counter_add->value, i);
+        cluster_request_free(sent);
+        cluster_run_ms(cluster, 200);
+    }
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_leader_dies),
         cmocka_unit_test(test_the_leader_is_cut_off),
         cmocka_unit_test(test_the_leader_hands_over),
+        cmocka_unit_test(test_only_the_connection_of_the_replies_is_lost),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

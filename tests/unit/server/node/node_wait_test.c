@@ -145,6 +145,21 @@ static void a_node_that_is_cut_off_does_not_know(void **state)
     cluster_free(cluster);
 }
 
+static void a_pop_outlasts_the_leaders_connection_to_its_node(void **state)
+{
+    struct cluster *cluster = new_cluster(3);
+    const unsigned leader = cluster_leader(cluster), node = leader % 3 + 1;
+    struct cluster_request *sent = pop(cluster, node, open_session(cluster), 1, 60000);
+
+    (void)state;
+    cluster_run_ms(cluster, 200);
+    cluster_lose_link(cluster, leader, node);
+    cluster_run_ms(cluster, 200);
+    push(cluster, leader, "a");
+    expect_element(cluster, sent, "a");
+    cluster_free(cluster);
+}
+
 static void a_new_leader_knows_who_waits(void **state)
 {
     struct cluster *cluster = new_cluster(3);
@@ -531,6 +546,7 @@ int main(void)
         cmocka_unit_test(every_node_tells_who_waits_there),
         cmocka_unit_test(a_deadline_comes_without_other_entries),
         cmocka_unit_test(a_node_that_is_cut_off_does_not_know),
+        cmocka_unit_test(a_pop_outlasts_the_leaders_connection_to_its_node),
         cmocka_unit_test(a_new_leader_knows_who_waits),
         cmocka_unit_test(no_element_is_taken_for_who_has_left),
         cmocka_unit_test(nor_for_who_left_at_once),
