@@ -250,8 +250,9 @@ def test_the_shell_keeps_no_password(site):
         terminal.shows("Repeat the new password of ada: ")
         terminal.press("hunter2\n")
         terminal.shows("OK")
+        enter("get ada/notes", r"\n1\n")  # a completion does not wait for the new login
         enter("get a\t", r"\n1\n")
-    assert (site.folder / "history").read_text() == "get ada/notes \n"
+    assert (site.folder / "history").read_text() == "get ada/notes\nget ada/notes \n"
 
 
 def test_usage_shows_only_readable_keys(site):
