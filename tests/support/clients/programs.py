@@ -40,7 +40,8 @@ class Program:
         self.process.wait()
 
     def says(self, line):
-        assert self.process.stdout.readline() == f"{line}\n"
+        said = self.process.stdout.readline()
+        assert said == f"{line}\n", said
 
     def result(self, last_input=""):
         output, _ = self.process.communicate(last_input, timeout=4 * PATIENCE_S)
