@@ -1,6 +1,7 @@
 """Leader leases on real nodes. KV_FAULT_SEED replays the choice of faults."""
 
 import contextlib
+import os
 import signal
 import subprocess
 import time
@@ -104,6 +105,22 @@ def test_the_history_is_linearizable_while_the_holder_is_stopped_and_cut_off(tmp
         load.end(tmp_path)
 
 
+def recover_at_a_terminal(directory):
+    """Returns the time of the consent. The steps before it can take longer than a promise lasts."""
+    keyboard, terminal = os.openpty()
+    with open(keyboard, "wb", buffering=0) as keys, open(terminal, "rb") as stdin:
+        with subprocess.Popen([KVD, "recover", "--data-dir", directory, "--force-new-cluster"],
+                              stdin=stdin, stdout=subprocess.PIPE, bufsize=0) as recovery:
+            shown = b""
+            while not shown.endswith(b"to continue: "):
+                shown += (part := recovery.stdout.read(4096))
+                assert part, shown
+            consented = time.time()
+            keys.write(b"test\n")
+            assert recovery.wait(PATIENCE_S) == 0
+    return consented
+
+
 def test_a_recovery_outwaits_the_lease_of_the_old_leader(tmp_path):
     with Cluster(tmp_path, nodes=5) as cluster:
         switch(cluster, 1)
@@ -112,10 +129,8 @@ def test_a_recovery_outwaits_the_lease_of_the_old_leader(tmp_path):
         others = [node for node in cluster.nodes.values() if node is not old]
         for node in others:
             node.kill()
-        directory, began = others[0].directory, time.time()
-        force = ["--force-new-cluster", "--yes-lose", "test"]
-        subprocess.run([KVD, "recover", "--data-dir", directory, *force],
-                       check=True, capture_output=True, timeout=PATIENCE_S)
+        directory = others[0].directory
+        began = recover_at_a_terminal(directory)
         assert old.get(b"key", deadline_ms=100).code in (kv.DEADLINE, kv.NO_LEADER)
         (lost,) = directory.glob("lost-*")
         assert (lost / "promises").stat().st_ctime > began + PROMISE_S - 0.01  # a coarse clock
