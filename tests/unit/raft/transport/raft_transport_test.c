@@ -60,6 +60,8 @@ static void each_class_keeps_its_order(void **state)
     struct rig_node *two;
 
     (void)state;
+    rig.now_ms = 1000000; /* a slow sender must not count as silent */
+    rig.advance_ms = 5;
     rig_connect_all(&rig, 2);
     two = rig_node(&rig, 2);
     for (uint32_t i = 0; i < N; i++) {
