@@ -6,6 +6,7 @@ import subprocess
 import threading
 import time
 
+from ended import SANITIZE
 from faults import seconds
 from kvcluster import KVBENCH, PATIENCE_S, STEADY_LEADER, Cluster, kv
 
@@ -87,7 +88,7 @@ def test_a_large_write_takes_many_turns(tmp_path):
         node = cluster.leader()
         client = node.client(timeout_s=PATIENCE_S)
         expect(client, config_set=kv.ConfigSet(name="work-limit", value=1000000))
-        for first in range(0, 300000, 50000):
+        for first in range(0, 100000 if SANITIZE == "thread" else 300000, 50000):
             members = [b"%d" % i for i in range(first, first + 50000)]
             expect(client, set_add=kv.SetAdd(key=b"a", members=members))
         node.metrics()

@@ -7,7 +7,7 @@ import os
 import pytest
 
 from backups import run
-from kvcluster import KVCTL, KVD, Cluster, kv
+from kvcluster import KVCTL, KVD, PATIENCE_S, Cluster, kv
 
 pytestmark = pytest.mark.cluster(nodes=1)
 
@@ -20,7 +20,7 @@ def ctl(cluster):
         return run(KVCTL, "-e", cluster.endpoints(), *words, **options)
 
     call("config", "set", "value-limit", "8MiB")
-    call("del", "--all")
+    call("-t", f"{PATIENCE_S}s", "del", "--all")
     yield call
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvcluster import CREDIT, MIB, STREAM_ITEM, Client, kv
+from kvcluster import CREDIT, MIB, PATIENCE_S, STREAM_ITEM, Client, kv
 
 pytestmark = pytest.mark.also_without_threads
 ALL = kv.KeyRange(special=kv.KeyRange.ALL)
@@ -112,12 +112,14 @@ def test_a_count_in_pieces_is_of_one_revision(client, history_bytes):
     assert limit.code == history.code == kv.OK
     try:
         first = client.put(prefix + b"first", b"v").revision
-        counts, replies = set(), {}
+        counts, replies, deadline_ms = set(), {}, PATIENCE_S * 1000
         for number in range(200):
-            client.send_request(put=kv.Put(key=prefix + b"%d" % number, value=b"v"))
+            client.send_request(put=kv.Put(key=prefix + b"%d" % number, value=b"v"),
+                                deadline_ms=deadline_ms)
             if number % 10 == 0:
                 counts.add(client.send_request(
-                    range=kv.Range(range=moving, count_only=True, min_mod_revision=1)))
+                    range=kv.Range(range=moving, count_only=True, min_mod_revision=1),
+                    deadline_ms=deadline_ms))
         for _ in range(200 + len(counts)):
             reply = client.receive()
             replies[reply.id] = reply

@@ -11,6 +11,7 @@ import backups
 import released
 import released_build
 from dynamo import Dynamo
+from ended import SANITIZE
 from etcdctl import Etcdctl
 from kvcluster import HOST, MIB, WITH_REDIS, Cluster, kv, wait_until
 from kvctl_process import Staying, run
@@ -39,8 +40,9 @@ def wait_for_cut(node):
 @contextlib.contextmanager
 def full_speed(node, key):
     """Lets redis-benchmark replace values until the block ends, or 20 million times."""
+    size = 2000 if SANITIZE == "thread" else 100  # a slow node needs fewer writes for the budget
     command = ["redis-benchmark", "-h", HOST, "-p", str(node.ports["redis"]), "-q", "-P", "16",
-               "-c", "4", "-r", "100", "-n", "20000000", "set", key, "v" * 100]
+               "-c", "4", "-r", "100", "-n", "20000000", "set", key, "v" * size]
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as load:
         try:
             wait_until(lambda: node.ask_status().oldest_revision > 1000, "history is cut")
