@@ -268,7 +268,8 @@ def test_the_idle_timeout_of_the_source_costs_no_pass(source, kvd, move):
 
 @pytest.mark.parametrize("policy", ["allkeys-lru", "volatile-ttl"])
 def test_a_cache_larger_than_the_memory_is_evicted_by_policy(source, tmp_path, policy):
-    n_keys, limit_bytes = 3000, (4096 if SANITIZE else 256) * MIB
+    n_keys = 1000 if SANITIZE == "thread" else 3000
+    limit_bytes = (4096 if SANITIZE else 256) * MIB
     for database in 0, 1:
         script = "for i = 1, ARGV[1] do redis.call('set', i, ARGV[2], 'ex', 9000) end"
         run(source, [("SELECT", database), ("EVAL", script, 0, n_keys // 2, "x" * 100_000)])

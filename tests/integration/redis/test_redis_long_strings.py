@@ -178,7 +178,8 @@ def test_the_pages_that_one_command_reads_are_bounded(cluster, client, node):
 
 @changes_settings
 def test_a_full_store_takes_an_edit_in_place(cluster, client):
-    ask(client, [["SET", key, b"v" * (6 * MIB)] for key in "abc"])
+    for key in "abc":
+        assert client.call("SET", key, b"v" * (6 * MIB)) == b"+OK\r\n"
     configure(cluster, "data-limit", "16MiB")
     assert client.call("APPEND", "a", "x").startswith(b"-OOM")
     assert decode(client.call("SETRANGE", "a", 5, "x")) == 6 * MIB

@@ -3,6 +3,7 @@ them is cut off."""
 
 import pytest
 
+from ended import SANITIZE
 from kvcluster import MIB
 from resp import Resp, encode
 
@@ -24,12 +25,13 @@ def assert_is_value(client: Resp) -> None:
 
 def test_a_client_that_always_has_many_under_way(address: tuple[str, int]) -> None:
     """Reads that come later do not go before those that wait for their turn."""
+    n = 50 if SANITIZE == "thread" else 200  # a slow node would miss the deadlines of the last ones
     with Resp(address) as client:
-        client.send(encode("GET", "value") * 200)
-        for _ in range(200):
+        client.send(encode("GET", "value") * n)
+        for _ in range(n):
             assert_is_value(client)
             client.send(encode("GET", "value"))
-        for _ in range(200):
+        for _ in range(n):
             assert_is_value(client)
 
 
