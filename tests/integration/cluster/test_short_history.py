@@ -40,7 +40,7 @@ def wait_for_cut(node):
 @contextlib.contextmanager
 def full_speed(node, key):
     """Lets redis-benchmark replace values until the block ends, or 20 million times."""
-    size = 2000 if SANITIZE == "thread" else 100  # a slow node needs fewer writes for the budget
+    size = 2000 if SANITIZE == "thread" else 100  # larger values fill BUDGET sooner
     command = ["redis-benchmark", "-h", HOST, "-p", str(node.ports["redis"]), "-q", "-P", "16",
                "-c", "4", "-r", "100", "-n", "20000000", "set", key, "v" * size]
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as load:
