@@ -583,12 +583,24 @@ static bool has_patient(const struct kv_endpoint *endpoint)
     return request || endpoint->streams.count > 0;
 }
 
+/* An impatient client makes no second attempt. So its first one gets the long limit, if the request
+ * that waits for it has more than the default deadline. */
+static bool may_connect_slowly(const struct kv_session *session, const struct kv_endpoint *endpoint)
+{
+    const struct kv_request *first = kv_request_first(&session->queue);
+
+    return endpoint->timed_out ||
+           (session->impatient && session->current == KV_SESSION_NONE && first && !first->endless &&
+            first->deadline_ns > endpoint->since_ns + KV_DEADLINE_DEFAULT_MS * KV_NS_PER_MS);
+}
+
 static void
 watch_connecting(struct kv_session *session, uint64_t now_ns, struct kv_endpoint *endpoint)
 {
     const bool waits_for_hash = endpoint->login.is_slow || endpoint->login.is_needed;
-    const uint64_t connect_ms =
-        endpoint->timed_out ? KV_CLIENT_SLOW_CONNECT_TIMEOUT_MS : KV_CLIENT_CONNECT_TIMEOUT_MS;
+    const uint64_t connect_ms = may_connect_slowly(session, endpoint)
+                                    ? KV_CLIENT_SLOW_CONNECT_TIMEOUT_MS
+                                    : KV_CLIENT_CONNECT_TIMEOUT_MS;
     const uint64_t limit_ms = waits_for_hash ? KV_CLIENT_LOGIN_TIMEOUT_MS : connect_ms;
     const uint64_t limit_ns = endpoint->since_ns + limit_ms * KV_NS_PER_MS;
 

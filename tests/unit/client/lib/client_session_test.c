@@ -314,6 +314,28 @@ static void test_silent_hello_times_out(void **state)
     play_close(play);
 }
 
+static void test_impatient_connects_longer_with_a_long_deadline(void **state)
+{
+    const unsigned deadlines_ms[] = {KV_DEADLINE_DEFAULT_MS, 60000};
+    const unsigned limits_ms[] = {KV_CLIENT_CONNECT_TIMEOUT_MS, KV_CLIENT_SLOW_CONNECT_TIMEOUT_MS};
+
+    (void)state;
+    for (size_t i = 0; i < 2; i++) {
+        struct play *play = play_open_with((struct kv_client_options){
+            .endpoints = "a", .deadline_ms = deadlines_ms[i], .impatient = true});
+        struct end end = {0};
+
+        put(play, &end);
+        connect_only(play, A);
+        pass(play, limits_ms[i] - 1);
+        assert_false(play->disconnected[A]);
+        assert_int_equal(end.calls, 0);
+        pass(play, 2);
+        assert_int_equal(end.status, KV_CLOSED);
+        play_close(play);
+    }
+}
+
 static void bad_bytes(const void *bytes, size_t size, const char *expected)
 {
     struct play *play = play_open_with(
@@ -656,6 +678,7 @@ int main(void)
         cmocka_unit_test(test_impatient_gives_up_when_all_refused),
         cmocka_unit_test(test_silence_moves_reads_elsewhere),
         cmocka_unit_test(test_silent_hello_times_out),
+        cmocka_unit_test(test_impatient_connects_longer_with_a_long_deadline),
         cmocka_unit_test(test_bad_bytes),
         cmocka_unit_test(test_answer_that_was_not_asked),
         cmocka_unit_test(test_another_cluster_is_refused),
