@@ -171,8 +171,9 @@ static void change_passwords(struct kv_client *client, const char *user)
         line[strcspn(line, "\n")] = '\0';
         if (user) {
             const struct kv_user_change change = {.password = line};
+            struct kv_error error;
 
-            printf("%s\n", kv_status_name(kv_user_set(client, user, &change, NULL)));
+            printf("%s\n", kv_user_set(client, user, &change, &error) == 0 ? "OK" : error.message);
             (void)fflush(stdout);
         }
     }

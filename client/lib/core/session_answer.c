@@ -101,6 +101,7 @@ void kv_session_recall(struct kv_session *session, struct kv_request *request, c
 
     kv_endpoint_send_cancel(session, request);
     request->maybe_done = request->maybe_done || !request->read;
+    request->refused_serial = 0;
     kv_session_again(session, session->now_ns, request, false, status, reason);
 }
 

@@ -51,8 +51,9 @@ struct kv_request {
     bool is_changing;    /* it has been sent, and changes the client's own password */
     size_t new_password_size; /* of that password, which follows the body */
     uint64_t login_serial;    /* of the connection at the last send */
-    uint64_t
-        refused_serial; /* kv_session_login.serial at its first UNAUTHENTICATED; 0: it had none */
+    /* kv_session_login.serial at its first UNAUTHENTICATED; 0: it had none. A try without an answer
+     * clears it, because that try may have changed the password. */
+    uint64_t refused_serial;
     uint64_t credit_owed;
     uint64_t session_id;
     uint64_t sequence;     /* 0: no stamp yet */

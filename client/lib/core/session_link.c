@@ -85,6 +85,7 @@ static void empty_sent(struct kv_session *session, struct kv_endpoint *endpoint,
 
         if (unsent || (request->repeatable && !request->had_items)) {
             request->maybe_done = request->maybe_done || !unsent;
+            request->refused_serial = 0;
             kv_request_note(session,
                             request,
                             request->maybe_done && !request->read ? KV_OUTCOME_UNKNOWN : KV_CLOSED,

@@ -109,6 +109,7 @@ class Endpoint {
     for (const request of this.sent) {
       if (request.isRepeatable && !request.hadItems) {
         request.maybeDone = true;
+        request.refusedSerial = 0;
         request.note('CLOSED', reason);
         request.moveTo(session.queue);
       } else {
@@ -209,6 +210,7 @@ class Endpoint {
   recall(request, reason) {
     this.abandon(request);
     request.maybeDone = true;
+    request.refusedSerial = 0;
     this.session.again(request, 'CLOSED', reason);
   }
 

@@ -78,6 +78,7 @@ class Router:
                 session.fail(call, pb.OUTCOME_UNKNOWN, lost)
                 continue
             call.maybe_done |= was_sent
+            call.refused_serial = 0
             call.note(pb.OUTCOME_UNKNOWN if call.in_doubt else CLOSED, reason)
             session.put(call, session.queue)
             session.queue.move_to_end(call, last=False)

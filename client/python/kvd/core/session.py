@@ -228,6 +228,7 @@ class Session:
         """Cancels a sent call at its node, and queues it again."""
         self.send_cancel(call)
         call.maybe_done |= not call.read
+        call.refused_serial = 0
         self.again(call, CLOSED, reason, wait=False)
 
     def end(self, call: Call, outcome: pb.Reply | Error) -> None:
