@@ -641,6 +641,8 @@
 #define KV_CLIENT_BARRED_MAX_MS 16000       /* a user that is enabled again gets in so soon */
 #define KV_CLIENT_ADMIN_KEY_BYTES_MAX 4096u /* of the file admin.key: it has three short lines */
 #define KV_CLIENT_STALL_MS 1000 /* requests and no byte for so long: try another endpoint */
+/* A request's next try waits twice as long, up to 16 s: longer than a full queue of hashes. */
+#define KV_CLIENT_STALL_DOUBLINGS_MAX 4u
 /* A node that says that it is not to be trusted is left alone for so long, as the leader too: no
  * request of the usual deadline comes back to it. */
 #define KV_CLIENT_SHUN_MS 5000

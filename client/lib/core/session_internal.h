@@ -30,6 +30,7 @@ struct kv_request {
     uint64_t out_end;   /* endpoint->out_bytes behind its frame */
     unsigned endpoint;  /* of the last send */
     unsigned failures;  /* in a row, for the backoff */
+    unsigned stalls;    /* tries that silence has ended; each doubles the next wait */
     bool repeatable;    /* may be sent again when the outcome is unknown */
     bool read;          /* and then nothing is unknown to the caller */
     bool maybe_done;    /* a write that was sent and had no clear answer */

@@ -618,6 +618,28 @@ watch_connecting(struct kv_session *session, uint64_t now_ns, struct kv_endpoint
                          : "connected, but no answer to the hello");
 }
 
+/* Another try starts the work again, such as an upload, a sync or the hash of a password. So the
+ * wait doubles with each try. Otherwise a request that is slow at all nodes would never end. */
+static void
+recall_stalled(struct kv_session *session, uint64_t now_ns, struct kv_endpoint *endpoint)
+{
+    for (struct kv_request *request = kv_request_first(&endpoint->sent), *next; request;
+         request = next) {
+        const uint64_t doublings = kv_min_u64(request->stalls, KV_CLIENT_STALL_DOUBLINGS_MAX);
+        const uint64_t due_ns =
+            request->sent_at_ns + (KV_CLIENT_STALL_MS * KV_NS_PER_MS << doublings);
+
+        next = kv_request_next(request);
+        if (now_ns < due_ns) {
+            kv_session_wake_at(session, due_ns);
+        } else if ((request->read || request->sequence != 0) && !request->had_items &&
+                   !request->lasts) {
+            request->stalls++;
+            kv_session_recall(session, request, "no answer in time");
+        }
+    }
+}
+
 void kv_endpoint_on_timer(struct kv_session *session, uint64_t now_ns, struct kv_endpoint *endpoint)
 {
     uint64_t stall_ns = KV_CLIENT_STALL_MS * KV_NS_PER_MS;
@@ -649,14 +671,7 @@ void kv_endpoint_on_timer(struct kv_session *session, uint64_t now_ns, struct kv
     }
     endpoint->stalled = true;
     kv_session_turn_away(session, endpoint);
-    for (struct kv_request *request = kv_request_first(&endpoint->sent), *next; request;
-         request = next) {
-        next = kv_request_next(request);
-        if ((request->read || request->sequence != 0) && !request->had_items && !request->lasts &&
-            now_ns - request->sent_at_ns >= stall_ns) {
-            kv_session_recall(session, request, "no answer in time");
-        }
-    }
+    recall_stalled(session, now_ns, endpoint);
     kv_session_wake_at(session, now_ns + stall_ns);
 }
 

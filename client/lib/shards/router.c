@@ -215,6 +215,7 @@ static void take_back(struct kv_router *router, struct kv_routed *routed, int st
     request->is_changing = false;
     request->refused_serial = 0;
     request->failures = 0;
+    request->stalls = 0;
 }
 
 /* Parks the requests that wait at the wrong shard, and that cannot have been done there (H8).

@@ -371,7 +371,10 @@ class Endpoint {
     session.wakeAt(session.now + LIMITS.stallMs);
     for (const request of sent) {
       const isSafe = (request.isRead || request.sequence !== 0) && !request.hadItems;
-      if (!isSafe || request.lasts || session.now < request.sentMs + LIMITS.stallMs) continue;
+      // With a fixed wait, a request that is slow at all nodes would never end.
+      const waitMs = LIMITS.stallMs << Math.min(request.stalls, LIMITS.stallDoublingsMax);
+      if (!isSafe || request.lasts || !session.isDue(request.sentMs + waitMs)) continue;
+      request.stalls++;
       this.recall(request, 'no answer in time');
     }
   }

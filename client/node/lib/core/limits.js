@@ -23,6 +23,7 @@ module.exports = Object.freeze({
   loginMs: 2000,
   loginTimeoutMs: 10000,
   stallMs: 1000,
+  stallDoublingsMax: 4,
   shunMs: 5000,
   idleMs: 3000,
   probeMs: 3000,

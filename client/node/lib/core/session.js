@@ -27,6 +27,7 @@ class Request {
   sentMs = 0;
   retryMs = 0;
   failures = 0;
+  stalls = 0; // tries that silence has ended; each doubles the next wait
   last = null; // { code, message }: why the last try failed
   maybeDone = false; // a try had no clear answer
   hadItems = false;

@@ -67,6 +67,7 @@ class Call:
     sent_at = 0
     out_end = 0  # Link.out_bytes after its frame
     failures = 0
+    stalls = 0  # tries that silence has ended; each doubles the next wait
     last: tuple[int, str] | None = None  # why it is not done yet
     maybe_done = False  # a try had no clear answer
     is_stopped = False

@@ -335,6 +335,9 @@ class Router:
         self.turn_away(link)
         for call in list(link.sent):
             may_move = (call.read or call.sequence) and call.name not in LASTS
-            if may_move and session.now - call.sent_at >= limits.STALL_MS:
+            # With a fixed wait, a call that is slow at all nodes would never end.
+            wait = limits.STALL_MS << min(call.stalls, limits.STALL_DOUBLINGS_MAX)
+            if may_move and session.is_due(call.sent_at + wait):
+                call.stalls += 1
                 session.recall(call, "no answer in time")
         session.wake(session.now + limits.STALL_MS)

@@ -61,6 +61,7 @@ static inline void drive(struct play *play)
     while (kv_session_next_action(play->session, &action)) {
         if (action.kind == KV_SESSION_CONNECT) {
             play->connect[action.endpoint] = true;
+            play->sent[action.endpoint].size = 0; /* unread frames of the former connection */
             snprintf(play->address[action.endpoint], sizeof play->address[0], "%s", action.address);
         } else {
             play->disconnected[action.endpoint] = true;
