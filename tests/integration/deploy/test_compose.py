@@ -514,6 +514,10 @@ def test_a_backup_of_the_host_is_restored(compose, tmp_path):
         compose.kvctl("node1", "put", "color", "blue")
         type_in(compose, block_of("containers.md", "snapshot save"), cwd=tmp_path)
         assert backup.stat().st_uid == os.getuid()
+        for folder in "/tmp", "..", "/var/lib/kvd":  # they would go with the container
+            with pytest.raises(AssertionError, match="(?i)read-only file system"):
+                type_in(compose, f"kvctl snapshot save {folder}/lost.snap", cwd=tmp_path)
+        assert "blue" in type_in(compose, "kvctl watch color --rev 1 --count 1 --exec cat")
         compose.kvctl("node1", "put", "color", "red")
 
         sound = backup.read_bytes()
