@@ -27,6 +27,7 @@ static const char *const queries[] = {"a/1", "b/1", "c", "*", "a/*", "?/1"};
 struct published {
     int64_t revision; /* 0: it is not known whether it was done */
     unsigned topic;
+    bool is_acknowledged; /* otherwise it may take effect after later messages */
 };
 static struct published published[MESSAGES_MAX];
 static unsigned n_published;
@@ -119,7 +120,7 @@ static void publish(void)
         operations[i].command_case = KV__REQUEST__COMMAND_PUBLISH;
         operations[i].publish = &publishes[i];
         pointers[i] = &operations[i];
-        published[n_published++] = (struct published){0, topic};
+        published[n_published++] = (struct published){.topic = topic};
     }
     txn.n_then = n;
     txn.then = pointers;
@@ -128,6 +129,7 @@ static void publish(void)
     if (cluster_await(cluster, sent, 8000) == KV__CODE__OK) {
         for (unsigned i = first; i < n_published; i++) {
             published[i].revision = sent->reply->revision;
+            published[i].is_acknowledged = true;
         }
     }
     cluster_request_free(sent);
@@ -178,8 +180,12 @@ static void take_message(struct stream *stream, const Kv__TopicMessage *message)
     /* From now on it is known to have been done, and where. */
     published[number].revision = message->revision;
     if (stream->n_messages > 0) {
-        assert_true(stream->messages[stream->n_messages - 1] < number);
-        assert_true(stream->revisions[stream->n_messages - 1] <= message->revision);
+        const size_t last = stream->n_messages - 1;
+        const bool may_be_late =
+            !published[number].is_acknowledged && stream->revisions[last] < message->revision;
+
+        assert_true(stream->messages[last] < number || may_be_late);
+        assert_true(stream->revisions[last] <= message->revision);
     }
     assert_true(stream->n_messages < MESSAGES_MAX);
     stream->revisions[stream->n_messages] = message->revision;
@@ -255,18 +261,17 @@ static void set_full(struct stream *stream, bool is_full)
 /* All that it was to hear of, it has, or it was named as lost. */
 static void check_stream(const struct stream *stream)
 {
-    size_t at = 0;
+    bool is_heard[MESSAGES_MAX] = {false};
 
+    for (size_t i = 0; i < stream->n_messages; i++) {
+        is_heard[stream->messages[i]] = true;
+    }
     for (unsigned number = 0; number < n_published; number++) {
         const int64_t revision = published[number].revision;
         bool is_named = false;
 
-        while (at < stream->n_messages && stream->messages[at] < number) {
-            at++;
-        }
         if (revision < stream->from || revision > stream->told ||
-            !is_of(stream, published[number].topic) ||
-            (at < stream->n_messages && stream->messages[at] == number)) {
+            !is_of(stream, published[number].topic) || is_heard[number]) {
             continue;
         }
         for (size_t i = 0; i < stream->n_gaps && !is_named; i++) {
