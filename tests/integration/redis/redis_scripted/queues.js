@@ -47,20 +47,31 @@ const workers = [1, 2].map(() =>
 events.on("completed", ({ jobId }) => count(completions, jobId)).setMaxListeners(0);
 queue.setMaxListeners(0);
 
+// ioredis does not repeat a pipeline or transaction that has a part of its replies. The jobs have
+// ids, so the program can add them again.
+function repeated(add) {
+  return add().catch((error) => {
+    if (isExact || error.name !== "AbortError") throw error;
+    return repeated(add);
+  });
+}
+
 // Returns how often each job of the round must have run.
 async function round(n) {
   const id = (word) => ({ jobId: `${word}-${n}` });
   const plain = (word) => ({ name: "plain", queueName: name, data: { n }, opts: id(word) });
   const children = ["a", "b", "c"].map(plain);
   const retry = { attempts: 3, backoff: { type: "fixed", delay: 10 } };
+  const bulk = Array.from({ length: BULK }, (_, i) => plain(`bulk${i}`));
   const jobs = [
-    ...(await queue.addBulk(Array.from({ length: BULK }, (_, i) => plain(`bulk${i}`)))),
+    ...(await repeated(() => queue.addBulk(bulk))),
     await queue.add("plain", { n }, id("bulk0")),
     await queue.add("urgent", { n }, { ...id("urgent"), priority: 1 }),
     await queue.add("delayed", { n }, { ...id("delayed"), delay: DELAY_MS }),
     await queue.add("retried", { n, failures: 2 }, { ...id("retried"), ...retry }),
   ];
-  const flow = await flows.add({ name: "parent", queueName: name, opts: id("parent"), children });
+  const parent = { name: "parent", queueName: name, opts: id("parent"), children };
+  const flow = await repeated(() => flows.add(parent));
   const results = await Promise.all([flow.job, ...jobs].map((j) => j.waitUntilFinished(events)));
   assert.deepEqual(results, [6 * n, ...jobs.map(() => 2 * n)]);
   return [flow.job, ...flow.children.map((child) => child.job), ...jobs].map((job) =>
