@@ -527,8 +527,8 @@ int kv_resp_change_topics(struct resp_conn *resp,
     int status = 0;
 
     resp->paused.call = NULL;
-    /* An earlier PUBLISH of this connection must meet the former subscriptions. */
-    if (kv_pipeline_has_writes(&resp->conn)) {
+    /* An earlier PUBLISH or PUBSUB of this connection must meet the former subscriptions. */
+    if (kv_pipeline_has_sent(&resp->conn)) {
         kv_resp_pause(resp, &(struct resp_paused){.call = call, .batch = batch});
         return 0;
     }

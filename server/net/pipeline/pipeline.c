@@ -133,9 +133,11 @@ static void empty_queue(struct kv_dlist *queue)
     }
 }
 
-bool kv_pipeline_has_writes(const struct kv_conn *conn)
+bool kv_pipeline_has_sent(const struct kv_conn *conn)
 {
-    return kv_pipeline_of(conn)->n_writes > 0;
+    const struct kv_pipeline *pipeline = kv_pipeline_of(conn);
+
+    return pipeline->n_reads + pipeline->n_writes > 0;
 }
 
 bool kv_pipeline_has_queued(const struct kv_conn *conn)

@@ -154,7 +154,7 @@ void kv_pipeline_wake(struct kv_conn *conn);
 /* --- the state, for messages that no command has asked for --- */
 bool kv_pipeline_is_idle(const struct kv_conn *conn);       /* no place is open */
 bool kv_pipeline_has_queued(const struct kv_conn *conn);    /* a command waits to be sent */
-bool kv_pipeline_has_writes(const struct kv_conn *conn);    /* a write is unanswered */
+bool kv_pipeline_has_sent(const struct kv_conn *conn);      /* a read or write is unanswered */
 bool kv_pipeline_holds_answers(const struct kv_conn *conn); /* an answer waits for its turn */
 /* Tells whether the answer of a place has gone to the output. */
 bool kv_pipeline_has_left(const struct kv_conn *conn, uint64_t place);

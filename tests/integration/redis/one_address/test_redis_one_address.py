@@ -168,6 +168,14 @@ def test_a_pipeline_sees_its_own_subscriptions(clients):
     assert answers[1].endswith(b":1\r\n") and answers[3] == b":0\r\n"
 
 
+@pytest.mark.parametrize("which", [0, 1], ids=["leader", "follower"])
+def test_a_count_does_not_see_a_later_change_of_its_pipeline(clients, which):
+    clients[which].call("HELLO", 3)
+    count = ("PUBSUB", "NUMSUB", "c")
+    answers = ask(clients[which], [("SUBSCRIBE", "c"), count, ("UNSUBSCRIBE", "c"), count] * 500)
+    assert [decode(answer)[1] for answer in answers[1::2]] == [1, 0] * 500
+
+
 def test_messages_lie_between_the_two_answers(clients):
     is_over = threading.Event()
 
