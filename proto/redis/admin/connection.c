@@ -246,6 +246,12 @@ void kv_redis_translate_reset(struct kv_redis_call *call)
 {
     struct kv_redis_client *client = call->client;
 
+    /* A subscriber's RESET pauses once, so that its connection can finish the earlier commands. */
+    call->is_reset = true;
+    call->is_partial = !call->is_partial && client->n_topics > 0;
+    if (call->is_partial) {
+        return;
+    }
     kv_redis_forget(client);
     kv_redis_monitor_leave(client);
     kv_redis_tracking_end(client);
@@ -253,7 +259,7 @@ void kv_redis_translate_reset(struct kv_redis_call *call)
     client->database = 0;
     client->replies = KV_REDIS_REPLIES_ON;
     call->is_silent = false;
-    call->is_reset = call->logs_out = true;
+    call->logs_out = true;
     client->is_readonly = false;
     client->host->lock(client->host->arg);
     client->name[0] = '\0';

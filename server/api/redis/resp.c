@@ -297,7 +297,8 @@ static bool is_held(const struct resp_conn *resp)
     if (resp->client.is_killed || resp->is_leaving) {
         return true;
     }
-    return paused ? paused->topics != KV_REDIS_LEAVES_TOPICS && kv_pipeline_has_sent(&resp->conn)
+    return paused ? (paused->topics != KV_REDIS_LEAVES_TOPICS || paused->is_reset) &&
+                        kv_pipeline_has_sent(&resp->conn)
                   : resp->early.size > 0 && kv_resp_holds_messages(resp);
 }
 

@@ -176,6 +176,16 @@ def test_a_count_does_not_see_a_later_change_of_its_pipeline(clients, which):
     assert [decode(answer)[1] for answer in answers[1::2]] == [1, 0] * 500
 
 
+def test_reset_follows_the_earlier_commands_of_its_pipeline(clients):
+    commands = [("HELLO", 3), ("SUBSCRIBE", "c"), ("PUBSUB", "NUMSUB", "c"), ("RESET",)]
+    answers = ask(clients[0], commands * 500)
+    assert {decode(answer)[1] for answer in answers[2::4]} == {1}
+    ask(clients[0], commands[:2])
+    clients[0].send(encode("PUBLISH", "c", "x") + encode("RESET"))
+    assert set(iter(clients[0].read, b"+RESET\r\n")) == {
+        b":1\r\n", b">3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\nx\r\n"}
+
+
 def test_messages_lie_between_the_two_answers(clients):
     is_over = threading.Event()
 
