@@ -216,7 +216,8 @@ foreach(file ${pytest_files})
         # Three nodes must apply its largest commands within the 5 s that a Redis write may take.
         kv_add_pytest(integration ${file} 300 ${alone})
     elseif(file MATCHES "/test_redis_long_strings" AND KV_SANITIZE STREQUAL "thread")
-        # A write of 6 MiB takes turns of 150 ms there. On a shared core they cause elections.
+        # Under tsan, a write of 6 MiB blocks a node for 150 ms.
+        # Beside another test, that pause can exceed the election timeout.
         kv_add_pytest(integration ${file} 600 ${alone})
     elseif(file MATCHES "/test_redis_memory_limits")
         # It fills two cores for two minutes, and its leader has the default election timeout.
