@@ -112,7 +112,9 @@ def test_a_disk_that_becomes_read_only(cluster, tmp_path):
         node.disk.break_down()
         assert node.process.wait(PATIENCE_S) == STORAGE_FAULT, node.last_words()
         last = node.log.read_text().splitlines()[-1]
-        assert re.search(rf"the log failed: \w+ {node.directory}/wal/\S+: Read-only file system; the node stops", last), last
+        # A sync that waits for the journal gets EIO when ext4 aborts it. Later calls get EROFS.
+        cause = "(Read-only file system|Input/output error)"
+        assert re.search(rf"the log failed: \w+ {node.directory}/wal/\S+: {cause}; the node stops", last), last
         # The others go on, and it cannot be started before its disk is mended.
         load.goes_on(200 if LONG else 20)
         refuses_to_start(node)
