@@ -289,7 +289,8 @@ static void a_slow_transfer_goes_on(void **state)
         assert_int_equal(rig_send(&rig, 1, 2, KV_NET_BULK, i, HALF_MIB), 0);
     }
     started_ms = rig.now_ms;
-    rig.advance_ms = 10;
+    /* Pings follow a real timer of 200 ms. At 10, one period reaches the silence limit of 2 s. */
+    rig.advance_ms = 5;
     rig_run_until(&rig, received() == 5);
     assert_true(rig.now_ms - started_ms > 2 * KV_PEER_BULK_IDLE_MS);
     assert_int_equal(rig_stats(&rig, 1, 2).bulk_connects, 1);
