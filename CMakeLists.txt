@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(kvd VERSION 0.12.0 LANGUAGES C DESCRIPTION "Replicated, strongly consistent in-memory key-value store")
+project(kvd VERSION 0.13.0 LANGUAGES C DESCRIPTION "Replicated, strongly consistent in-memory key-value store")
 
 list(PREPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/cmake)
 set(CMAKE_C_STANDARD 11)

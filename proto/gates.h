@@ -7,6 +7,26 @@
 
 #include <stdint.h>
 
+/* Changes of behaviour, each with the first machine version that has it. Code asks
+ * kv_machine_has(), or compares the active version with one of these names. tests/layers refuses a
+ * new bare number. The list at KV_MACHINE_VERSION has the older changes. */
+enum kv_since {
+    /* The limits of a MULTI grow with the allowance. */
+    KV_SINCE_LARGE_MULTI = 12,
+    /* A limit that Redis lacks ends a whole MULTI, with nothing changed. */
+    KV_SINCE_WHOLE_MULTI = 13,
+    /* A large write spans log entries. */
+    KV_SINCE_STAGED_WRITES = 13,
+    /* The allowance counts the memory that a deletion really takes. */
+    KV_SINCE_LEAN_DELETIONS = 13,
+    /* A script's KEYS is bounded by its matches, and more of its steps are paid by its calls. */
+    KV_SINCE_LARGE_SCRIPTS = 13,
+    /* A user's work can be bounded. */
+    KV_SINCE_WORK_BOUNDS = 13,
+    /* Records of DynamoDB's streams give way to writes in a full store. */
+    KV_SINCE_STREAM_EVICTION = 13,
+};
+
 struct kv_gate {
     const void *descriptor; /* of the message, or of the enum */
     uint32_t number;        /* of the field, or the value */

@@ -162,11 +162,12 @@ struct kv_redis_client {
     _Atomic uint32_t n_topics; /* channels and patterns that it has subscribed to */
     _Atomic uint32_t n_of_kind[KV_REDIS_KINDS];
     struct kv_redis_tracking tracking;
+    uint32_t machine_version; /* the active one */
     bool lacks_channels; /* of an older cluster: PUBLISH makes a topic, and no event is notified */
     bool lacks_json;     /* of an older cluster: no module is named */
     bool lacks_absent_since; /* of an older cluster: WATCH misses a key that came and went */
     /* The memory that one command has in the state machine, by which MULTI may be larger than a
-     * request. 0 while the cluster has an older version. */
+     * request. 0 before KV_SINCE_LARGE_MULTI. */
     uint64_t allowance_bytes;
     bool is_wide;         /* the setting redis-wide holds: counts and lists cover all members */
     bool is_loading;      /* the node has not caught up since its start */

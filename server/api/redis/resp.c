@@ -129,6 +129,7 @@ static void tell_status(struct kv_net_thread *thread, struct kv_redis_client *cl
     const struct kv_node_status *status = kv_net_thread_status(thread);
     const uint32_t version = status->awaits_version ? KV_MACHINE_VERSION : status->machine_version;
 
+    client->machine_version = version;
     client->lacks_channels = version < CHANNELS_VERSION;
     client->lacks_absent_since = version < ABSENT_SINCE_VERSION;
     client->lacks_json = version < KV_JSON_VERSION;
@@ -137,9 +138,10 @@ static void tell_status(struct kv_net_thread *thread, struct kv_redis_client *cl
         (uint8_t)(thread->shards ? thread->shards->mode : KV__SHARD_MODE__SHARDS_OFF);
     client->is_wide =
         status->settings.redis_wide && client->shard_mode == KV__SHARD_MODE__SHARDS_OFF;
-    /* No node looks into a compressed transaction for fields that are too new. */
+    /* No node looks into a compressed transaction for fields that are too new. So a translation
+     * sets a field of a later version only if that version is active. */
     client->allowance_bytes =
-        status->machine_version == KV_MACHINE_VERSION ? status->allowance_bytes : 0;
+        status->machine_version >= KV_SINCE_LARGE_MULTI ? status->allowance_bytes : 0;
     client->is_loading = !status->has_caught_up;
 }
 

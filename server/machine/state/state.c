@@ -80,7 +80,8 @@ const char *kv_machine_release(uint32_t version)
                                            "0.9.0",
                                            "0.10.0",
                                            "0.11.0",
-                                           "0.12.0"};
+                                           "0.12.0",
+                                           "0.13.0"};
 
     _Static_assert(sizeof releases / sizeof releases[0] == KV_MACHINE_VERSION + 1, "one for each");
     return version <= KV_MACHINE_VERSION ? releases[version] : "a newer one";

@@ -4,6 +4,7 @@
 
 #include "common/bytes.h"
 #include "common/status.h"
+#include "proto/gates.h"
 #include "server/machine/state/settings.h"
 
 struct kv_machine;
@@ -15,7 +16,7 @@ void kv_machine_close(struct kv_machine *machine);
 
 /* The newest version of the commands' meaning that this program knows. Which one is active is part
  * of the state: the highest that an entry was stamped with. Whatever changes state, replies or hash
- * for the same log is a branch on kv_machine_version(); what a lower version does stays for ever.
+ * for the same log is a branch on kv_machine_has(); what a lower version does stays for ever.
  *   2  the wording of errors is neither kept for retries nor part of the state hash;
  *      a range that is deleted costs its keys, and 1 only without any; an increment makes no
  *      infinite score of finite ones; pops that wait are parked while their client is away
@@ -34,16 +35,22 @@ void kv_machine_close(struct kv_machine *machine);
  *      long keys and names, any ttl, and larger transactions, with their settings; a write expires
  *      its due keys first; maxmemory-policy; a group's lag as in Redis 8; sessions keep large pops;
  *      a read that waits may name a stream twice; shards;
- *      scripts know the commands and answers of this version (kv_redis_is_released())
+ *      scripts know the commands and answers of this version (kv_redis_is_before())
  *  12  the same of "since 12"; a key counts no more than in version 10; the setting memory-room,
  *      which data-room and the allowance follow; 64 MiB of loaded scripts; a script's steps pay
- *      for most rehashes and collections; its empty pattern matches only the empty name */
-#define KV_MACHINE_VERSION 12u
+ *      for most rehashes and collections; its empty pattern matches only the empty name
+ *  13  the same of "since 13", and what enum kv_since names (proto/gates.h) */
+#define KV_MACHINE_VERSION 13u
 /* The first release that knows a version. */
 const char *kv_machine_release(uint32_t version);
 
 /* The active version: entries of lower stamps run as it, too. Never falls. */
 uint32_t kv_machine_version(const struct kv_machine *machine);
+/* Tells whether the active version includes a change. */
+static inline bool kv_machine_has(const struct kv_machine *machine, enum kv_since change)
+{
+    return kv_machine_version(machine) >= (uint32_t)change;
+}
 /* Has an entry been stamped with a version? Not of the state: false in a new cluster until its
  * first members have agreed on one, and not known to a machine made of a snapshot. */
 bool kv_machine_has_version(const struct kv_machine *machine);
