@@ -18,7 +18,7 @@ target_link_libraries(kv PUBLIC kvproto PRIVATE kvtls PkgConfig::UV PkgConfig::L
 
 # Rises with each change of a struct that programs know (tests/integration/clients/test_libkv_released.py compares). It begins the
 # file's name, so that an installation leaves the library of older programs where it is.
-set(kv_soversion 12)
+set(kv_soversion 13)
 # Only what an installed header declares, or libkv.map names, is exported.
 file(GLOB kv_public_headers CONFIGURE_DEPENDS include/kv/*.h)
 list(APPEND kv_public_headers ${PROJECT_SOURCE_DIR}/common/status.h)

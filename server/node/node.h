@@ -178,6 +178,9 @@ struct kv_node_ops {
     void (*clients)(void *arg, Kv__StatusResult *status);
     /* Fills the answer to a UsageReport, likewise. NULL: it is empty. */
     void (*usage)(void *arg, Kv__UsageReportResult *usage);
+    /* A user with a rate of work has caused so much on this node. age_ms: of a write's entry, which
+     * a node may apply much later than the leader did. May be NULL. */
+    void (*worked)(void *arg, uint64_t identity, uint64_t work, uint64_t age_ms);
     /* A peer has called kv_node_send_vitals(). uptime_ms: of this node. May be NULL. */
     void (*vitals)(void *arg,
                    uint64_t from_id,

@@ -101,6 +101,8 @@ struct kv_user_change {
     const uint64_t *bytes_per_s;
     const uint64_t *leases;
     const uint64_t *watches;
+    const uint64_t *work;       /* from release 0.13.0 on */
+    const uint64_t *work_per_s; /* likewise */
     const char *redis_rules;
     bool logout; /* ends the user's logins and tokens */
     struct kv_call_options call;
@@ -134,6 +136,8 @@ struct kv_user_info {
     uint64_t bytes_per_s;
     uint64_t leases;
     uint64_t watches;
+    uint64_t work; /* elements of one command, as the setting work-limit counts them */
+    uint64_t work_per_s;
     const char *redis_rules; /* commands of the Redis port, as "+@all -flushall"; "": all */
 };
 struct kv_user_list {

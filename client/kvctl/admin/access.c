@@ -312,6 +312,8 @@ static void write_user(struct kvctl_out *out, const Kv__User *user, const Kv__Us
     kvctl_out_u64(out, "bytes_per_s", limits->bytes_per_s);
     kvctl_out_u64(out, "leases", limits->leases);
     kvctl_out_u64(out, "watches", limits->watches);
+    kvctl_out_u64(out, "work", limits->work);
+    kvctl_out_u64(out, "work_per_s", limits->work_per_s);
     kvctl_out_end(out);
     kvctl_out_string(out, "redis_rules", user->redis_rules);
 }
@@ -348,6 +350,8 @@ static void print_user_line(FILE *out, const Kv__User *user, const Kv__UserLimit
     }
     print_limit(out, limits->leases, "leases");
     print_limit(out, limits->watches, "watches");
+    print_limit(out, limits->work, "elements a command");
+    print_limit(out, limits->work_per_s, "elements/s");
     if (user->redis_rules[0]) {
         fputs(", on the Redis port ", out);
         kvctl_print_escaped(out, kv_bytes_str(user->redis_rules));

@@ -103,6 +103,14 @@ static void read_limits(const struct kvctl_args *args, Kv__UserSet *set)
         set->set_watches_case = KV__USER_SET__SET_WATCHES_WATCHES;
         set->watches = (uint64_t)args->numbers[KVCTL_MOST_WATCHES];
     }
+    if (args->set[KVCTL_MOST_WORK]) {
+        set->set_work_case = KV__USER_SET__SET_WORK_WORK;
+        set->work = (uint64_t)args->numbers[KVCTL_MOST_WORK];
+    }
+    if (args->set[KVCTL_WORK_PER_S]) {
+        set->set_work_per_s_case = KV__USER_SET__SET_WORK_PER_S_WORK_PER_S;
+        set->work_per_s = (uint64_t)args->numbers[KVCTL_WORK_PER_S];
+    }
 }
 
 static int read_change(struct kvctl *kvctl, struct change *ret_change)
@@ -322,7 +330,8 @@ static int run_list(struct kvctl *kvctl)
 
 #define OF_NEW_USER                                                                           \
     KVCTL_NEW_PASSWORD_FILE, KVCTL_NO_PASSWORD, KVCTL_CERTIFICATE, KVCTL_DISABLE, KVCTL_ROLE, \
-        KVCTL_REQUESTS_PER_S, KVCTL_BYTES_PER_S, KVCTL_MOST_LEASES, KVCTL_MOST_WATCHES
+        KVCTL_REQUESTS_PER_S, KVCTL_BYTES_PER_S, KVCTL_MOST_LEASES, KVCTL_MOST_WATCHES,       \
+        KVCTL_MOST_WORK, KVCTL_WORK_PER_S
 
 static const struct kvctl_command commands[] = {
     {.name = "user add",

@@ -144,6 +144,8 @@ enum kvctl_option_id {
     KVCTL_BYTES_PER_S,
     KVCTL_MOST_LEASES,
     KVCTL_MOST_WATCHES,
+    KVCTL_MOST_WORK,
+    KVCTL_WORK_PER_S,
     KVCTL_RESET,
     /* stream keys, sorting, scripts, bitmaps and geospatial indexes */
     KVCTL_MAXLEN,

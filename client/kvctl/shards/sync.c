@@ -238,6 +238,14 @@ static int compare_strings(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
+static void set_work(Kv__UserSet *set, uint64_t work, uint64_t work_per_s)
+{
+    set->set_work_case = KV__USER_SET__SET_WORK_WORK;
+    set->work = work;
+    set->set_work_per_s_case = KV__USER_SET__SET_WORK_PER_S_WORK_PER_S;
+    set->work_per_s = work_per_s;
+}
+
 static void add_user(struct catalog *catalog, Kv__User *user)
 {
     const Kv__UserLimits limits = user->limits ? *user->limits : (Kv__UserLimits){.leases = 0};
@@ -271,6 +279,10 @@ static void add_user(struct catalog *catalog, Kv__User *user)
     set.leases = limits.leases;
     set.set_watches_case = KV__USER_SET__SET_WATCHES_WATCHES;
     set.watches = limits.watches;
+    /* An older machine version refuses these fields, so a user without them names none. */
+    if (limits.work != 0 || limits.work_per_s != 0) {
+        set_work(&set, limits.work, limits.work_per_s);
+    }
     set.set_redis_rules_case = KV__USER_SET__SET_REDIS_RULES_REDIS_RULES;
     set.redis_rules = user->redis_rules;
     add(catalog, kv_proto_str(set.name), KVCTL_REQUEST(USER_SET, user_set, &set));
@@ -383,12 +395,30 @@ out:
     return NULL;
 }
 
-static int send_item(struct kvctl_shards *shards, uint32_t shard, const struct item *item)
+static Kv__Request *unpack(const struct item *item)
 {
-    Kv__Request *request = kv__request__unpack(NULL, item->request.size, item->request.data);
-    const int status = request ? kvctl_shards_call(shards, shard, request, NULL)
-                               : kv_error_set(&shards->error, KV_NO_MEMORY, "out of memory");
+    return item ? kv__request__unpack(NULL, item->request.size, item->request.data) : NULL;
+}
 
+/* replaced: what the shard has under the item's name, or NULL. */
+static int send_item(struct kvctl_shards *shards,
+                     uint32_t shard,
+                     const struct item *item,
+                     const struct item *replaced)
+{
+    Kv__Request *request = unpack(item), *former = unpack(replaced);
+    int status;
+
+    if (!request || (replaced && !former)) {
+        status = kv_error_set(&shards->error, KV_NO_MEMORY, "out of memory");
+    } else {
+        if (former && former->command_case == KV__REQUEST__COMMAND_USER_SET &&
+            former->user_set->set_work_case) {
+            set_work(request->user_set, request->user_set->work, request->user_set->work_per_s);
+        }
+        status = kvctl_shards_call(shards, shard, request, NULL);
+    }
+    kv__request__free_unpacked(former, NULL);
     kv__request__free_unpacked(request, NULL);
     return status;
 }
@@ -433,7 +463,7 @@ static int compare(struct kvctl_shards *shards,
             if (action == TELL) {
                 tell(present, kind, other ? "change" : "create", item);
             }
-            status = copies ? send_item(shards, to, item) : 0;
+            status = copies ? send_item(shards, to, item, other) : 0;
         }
     }
     for (size_t i = 0; present && i < present->n && status == 0; i++) {

@@ -221,6 +221,14 @@ static void fill_limits(const struct kv_user_change *change, Kv__UserSet *comman
         command->set_watches_case = KV__USER_SET__SET_WATCHES_WATCHES;
         command->watches = *change->watches;
     }
+    if (change->work) {
+        command->set_work_case = KV__USER_SET__SET_WORK_WORK;
+        command->work = *change->work;
+    }
+    if (change->work_per_s) {
+        command->set_work_per_s_case = KV__USER_SET__SET_WORK_PER_S_WORK_PER_S;
+        command->work_per_s = *change->work_per_s;
+    }
     if (change->redis_rules) {
         command->set_redis_rules_case = KV__USER_SET__SET_REDIS_RULES_REDIS_RULES;
         command->redis_rules = text_of(change->redis_rules);
@@ -309,6 +317,8 @@ users_of(struct kv_typed_memory *memory, Kv__User *const *messages, size_t n)
             .bytes_per_s = limits->bytes_per_s,
             .leases = limits->leases,
             .watches = limits->watches,
+            .work = limits->work,
+            .work_per_s = limits->work_per_s,
             .redis_rules = user->redis_rules,
         };
     }

@@ -4278,16 +4278,20 @@ class UserDelete(_message.Message):
     def __init__(self, name: _Optional[str] = ...) -> None: ...
 
 class UserLimits(_message.Message):
-    __slots__ = ["bytes_per_s", "leases", "requests_per_s", "watches"]
+    __slots__ = ["bytes_per_s", "leases", "requests_per_s", "watches", "work", "work_per_s"]
     BYTES_PER_S_FIELD_NUMBER: _ClassVar[int]
     LEASES_FIELD_NUMBER: _ClassVar[int]
     REQUESTS_PER_S_FIELD_NUMBER: _ClassVar[int]
     WATCHES_FIELD_NUMBER: _ClassVar[int]
+    WORK_FIELD_NUMBER: _ClassVar[int]
+    WORK_PER_S_FIELD_NUMBER: _ClassVar[int]
     bytes_per_s: int
     leases: int
     requests_per_s: int
     watches: int
-    def __init__(self, requests_per_s: _Optional[int] = ..., bytes_per_s: _Optional[int] = ..., leases: _Optional[int] = ..., watches: _Optional[int] = ...) -> None: ...
+    work: int
+    work_per_s: int
+    def __init__(self, requests_per_s: _Optional[int] = ..., bytes_per_s: _Optional[int] = ..., leases: _Optional[int] = ..., watches: _Optional[int] = ..., work: _Optional[int] = ..., work_per_s: _Optional[int] = ...) -> None: ...
 
 class UserList(_message.Message):
     __slots__ = ["cursor", "limit", "name", "with_verifiers"]
@@ -4310,7 +4314,7 @@ class UserListResult(_message.Message):
     def __init__(self, users: _Optional[_Iterable[_Union[User, _Mapping]]] = ..., more: _Optional[bool] = ...) -> None: ...
 
 class UserSet(_message.Message):
-    __slots__ = ["add_roles", "at_bootstrap", "by_certificate", "bytes_per_s", "clear_roles", "enabled", "grants", "if_absent", "if_present", "leases", "logout", "name", "no_password", "password", "password_sha256", "redis_rules", "remove_roles", "requests_per_s", "verifier", "watches"]
+    __slots__ = ["add_roles", "at_bootstrap", "by_certificate", "bytes_per_s", "clear_roles", "enabled", "grants", "if_absent", "if_present", "leases", "logout", "name", "no_password", "password", "password_sha256", "redis_rules", "remove_roles", "requests_per_s", "verifier", "watches", "work", "work_per_s"]
     ADD_ROLES_FIELD_NUMBER: _ClassVar[int]
     AT_BOOTSTRAP_FIELD_NUMBER: _ClassVar[int]
     BYTES_PER_S_FIELD_NUMBER: _ClassVar[int]
@@ -4331,6 +4335,8 @@ class UserSet(_message.Message):
     REQUESTS_PER_S_FIELD_NUMBER: _ClassVar[int]
     VERIFIER_FIELD_NUMBER: _ClassVar[int]
     WATCHES_FIELD_NUMBER: _ClassVar[int]
+    WORK_FIELD_NUMBER: _ClassVar[int]
+    WORK_PER_S_FIELD_NUMBER: _ClassVar[int]
     add_roles: _containers.RepeatedScalarFieldContainer[str]
     at_bootstrap: bool
     by_certificate: bool
@@ -4351,7 +4357,9 @@ class UserSet(_message.Message):
     requests_per_s: int
     verifier: str
     watches: int
-    def __init__(self, name: _Optional[str] = ..., if_absent: _Optional[bool] = ..., if_present: _Optional[bool] = ..., no_password: _Optional[bool] = ..., password: _Optional[bytes] = ..., password_sha256: _Optional[bytes] = ..., verifier: _Optional[str] = ..., enabled: _Optional[bool] = ..., by_certificate: _Optional[bool] = ..., clear_roles: _Optional[bool] = ..., remove_roles: _Optional[_Iterable[str]] = ..., add_roles: _Optional[_Iterable[str]] = ..., grants: _Optional[_Union[GrantChange, _Mapping]] = ..., requests_per_s: _Optional[int] = ..., bytes_per_s: _Optional[int] = ..., leases: _Optional[int] = ..., watches: _Optional[int] = ..., redis_rules: _Optional[str] = ..., logout: _Optional[bool] = ..., at_bootstrap: _Optional[bool] = ...) -> None: ...
+    work: int
+    work_per_s: int
+    def __init__(self, name: _Optional[str] = ..., if_absent: _Optional[bool] = ..., if_present: _Optional[bool] = ..., no_password: _Optional[bool] = ..., password: _Optional[bytes] = ..., password_sha256: _Optional[bytes] = ..., verifier: _Optional[str] = ..., enabled: _Optional[bool] = ..., by_certificate: _Optional[bool] = ..., clear_roles: _Optional[bool] = ..., remove_roles: _Optional[_Iterable[str]] = ..., add_roles: _Optional[_Iterable[str]] = ..., grants: _Optional[_Union[GrantChange, _Mapping]] = ..., requests_per_s: _Optional[int] = ..., bytes_per_s: _Optional[int] = ..., leases: _Optional[int] = ..., watches: _Optional[int] = ..., redis_rules: _Optional[str] = ..., logout: _Optional[bool] = ..., at_bootstrap: _Optional[bool] = ..., work: _Optional[int] = ..., work_per_s: _Optional[int] = ...) -> None: ...
 
 class Watch(_message.Message):
     __slots__ = ["credit", "keys_only", "kinds", "no_elements", "progress_ms", "range", "require_leader_ms", "skip_idle", "start_revision", "types", "with_previous"]

@@ -29,6 +29,8 @@ struct kv_caller {
     bool is_root;             /* also the administrator */
     struct kv_rights *rights; /* one reference; NULL: no user, or the administrator */
     uint64_t lease_looks;     /* keys of other users' leases that the request has looked at */
+    uint64_t work_max;        /* the user's bound for one command; 0: none */
+    bool has_work_rate;       /* the node books the work of the user's commands */
 };
 
 /* How far a defragmentation has come (defrag.c). Not of the state. */
@@ -63,6 +65,9 @@ struct kv_machine {
     /* kv_machine_on_trial(); may be NULL. */
     void (*on_trial)(void *arg, const struct kv_trial_refusal *refusal);
     void *on_trial_arg;
+    /* kv_machine_on_work(); may be NULL. */
+    void (*on_work)(void *arg, uint64_t identity, uint64_t work, bool is_write);
+    void *on_work_arg;
     /* kv_machine_on_slot_trial(); may be NULL. */
     void (*on_slot_trial)(void *arg, const struct kv_slot_refusal *refusal);
     void *on_slot_trial_arg;
@@ -170,6 +175,13 @@ void kv_machine_evict_for_bytes(struct kv_machine *machine, uint64_t more, uint6
 void kv_machine_evict(struct kv_machine *machine);
 /* Returns whether kv_machine_evict() has something to do. */
 bool kv_machine_must_evict(const struct kv_machine *machine);
+
+/* --- evict_streams.c --- */
+/* Tells whether records of DynamoDB streams may make room for a write. */
+bool kv_machine_may_evict_streams(const struct kv_machine *machine);
+/* Drops the oldest of these records for the running command, if that frees `needed_bytes`. The
+ * command's savepoint covers the changes. */
+void kv_machine_evict_streams(struct kv_machine *machine, uint64_t needed_bytes);
 
 /* --- expire.c --- */
 /* Also counts the lease out of those of its owner. */

@@ -37,6 +37,8 @@ static const struct kv_gate memory_gate = {
 static const struct kv_gate short_gate = {
     .since = 12, .message = "setting", .name = "short-history"};
 static const struct kv_gate wide_gate = {.since = 12, .message = "setting", .name = "redis-wide"};
+static const struct kv_gate streams_gate = {
+    .since = KV_SINCE_STREAM_EVICTION, .message = "setting", .name = "stream-eviction"};
 
 /* In the order of the versions that they need. */
 static const struct kv_setting settings_table[] = {
@@ -315,6 +317,16 @@ static const struct kv_setting settings_table[] = {
      .help = "1: PUBLISH, PUBSUB and CLIENT LIST, KILL and UNBLOCK of Redis cover all members",
      .gate = &wide_gate,
      .is_unlisted = true},
+    {"stream-eviction",
+     offsetof(struct kv_machine_settings, stream_eviction),
+     0,
+     0,
+     1,
+     "flag",
+     .help = "1: a full store drops the oldest records of DynamoDB streams, 0: it refuses writes",
+     .gate = &streams_gate,
+     .is_unlisted = true,
+     .since_13.value = 1},
 };
 enum { N_SETTINGS = sizeof settings_table / sizeof settings_table[0] };
 
@@ -474,6 +486,9 @@ void kv_settings_change(struct kv_machine_settings *settings,
 
 uint64_t kv_settings_new_value(const struct kv_setting *setting, uint32_t version)
 {
+    if (version >= KV_SINCE_STREAM_EVICTION && setting->since_13.value != 0) {
+        return setting->since_13.value;
+    }
     return version >= 12 && setting->since_12.value != 0   ? setting->since_12.value
            : version >= 11 && setting->since_11.value != 0 ? setting->since_11.value
            : version >= 10 && setting->since_10.value != 0 ? setting->since_10.value

@@ -60,6 +60,7 @@ struct kv_machine_settings {
     uint64_t leader_leases;      /* 1: reads may rely on the rate of clocks */
     uint64_t upgrade_hold;       /* 1: as KV_UPGRADE_HOLD_KEY, which only one shard can have */
     uint64_t redis_wide;         /* 1: counts and lists for Redis clients cover all members */
+    uint64_t stream_eviction;    /* 1: a full store drops the oldest records of DynamoDB streams */
     uint64_t cache_prefix_size;  /* 0: nothing is evicted */
     char cache_prefix[KV_CACHE_PREFIX_BYTES_MAX + 1]; /* ends with a zero byte */
 };
@@ -98,7 +99,7 @@ struct kv_setting {
     struct {
         uint64_t value; /* that the first entries of a new cluster set */
         uint64_t max;
-    } since_10, since_11, since_12;
+    } since_10, since_11, since_12, since_13;
     size_t text_offset; /* not 0: the setting is a text there, and its value is the text's size */
 };
 enum { KV_SETTINGS_MAX = 40 }; /* at most so many */

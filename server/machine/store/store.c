@@ -33,6 +33,7 @@ void kv_store_init(struct kv_store *store)
     kv_tree_init(&store->moved_deadlines, &store->slabs, &store->copies);
     kv_tree_init(&store->fields, &store->slabs, &store->copies);
     kv_tree_init(&store->lease_keys, &store->slabs, &store->copies);
+    kv_tree_init(&store->table_streams, &store->slabs, &store->copies);
     kv_cache_init(&store->cache, &store->slabs, &store->copies);
     kv_history_init(&store->history, &store->tree, &store->elements);
     kv_past_init(&store->past, &store->slabs, &store->copies);
@@ -51,6 +52,7 @@ void kv_store_deinit(struct kv_store *store)
     kv_tree_deinit(&store->moved_deadlines);
     kv_tree_deinit(&store->fields);
     kv_tree_deinit(&store->lease_keys);
+    kv_tree_deinit(&store->table_streams);
     kv_cache_deinit(&store->cache);
     kv_slabs_deinit(&store->slabs);
     kv_dropped_deinit(&store->dropped);

@@ -69,6 +69,8 @@ struct kv_store {
     struct kv_tree moved_deadlines; /* of keys that a move has brought */
     struct kv_tree fields;
     struct kv_tree lease_keys;
+    struct kv_tree table_streams; /* the keys that hold records of DynamoDB streams, ... */
+    uint64_t table_stream_bytes;  /* ... and their weight */
     struct kv_machine_history history;
     struct kv_past past;
     struct kv_sweep sweep;

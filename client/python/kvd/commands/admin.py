@@ -194,6 +194,8 @@ class UserCommands:
         bytes_per_s: int | None = None,
         leases: int | None = None,
         watches: int | None = None,
+        work: int | None = None,
+        work_per_s: int | None = None,
         redis_rules: str | None = None,
         logout: bool = False,
         if_absent: bool = False,
@@ -218,6 +220,8 @@ class UserCommands:
             bytes_per_s=bytes_per_s,
             leases=leases,
             watches=watches,
+            work=work,
+            work_per_s=work_per_s,
             redis_rules=redis_rules,
             logout=logout,
         )

@@ -61,6 +61,24 @@ int kv_check_rate(uint64_t per_s, struct kv_error *ret_error)
                               KV_RATE_MAX);
 }
 
+/* A user's bound takes the place of the setting work-limit, so it has the same range. */
+static int
+check_work(uint64_t work, const struct kv_machine_settings *settings, struct kv_error *ret_error)
+{
+    const struct kv_setting *limit = kv_settings_find("work-limit");
+    const uint64_t most = kv_settings_max(limit, settings->version);
+
+    return work >= limit->min && work <= most
+               ? 0
+               : kv_error_set(ret_error,
+                              KV_OUT_OF_BOUNDS,
+                              "a user's work is 0, or %" PRIu64 " to %" PRIu64
+                              " elements, not %" PRIu64,
+                              limit->min,
+                              most,
+                              work);
+}
+
 int kv_validate_user_set(const Kv__Request *request,
                          const struct kv_machine_settings *settings,
                          struct kv_error *ret_error)
@@ -77,6 +95,12 @@ int kv_validate_user_set(const Kv__Request *request,
     }
     if (status == 0 && set->set_bytes_per_s_case) {
         status = kv_check_rate(set->bytes_per_s, ret_error);
+    }
+    if (status == 0 && set->set_work_per_s_case) {
+        status = kv_check_rate(set->work_per_s, ret_error);
+    }
+    if (status == 0 && set->set_work_case && set->work != 0) {
+        status = check_work(set->work, settings, ret_error);
     }
     if (status == 0 && set->set_redis_rules_case &&
         strlen(set->redis_rules) > KV_REDIS_RULES_BYTES_MAX) {
@@ -260,6 +284,8 @@ static void change_fields(const Kv__UserSet *set, struct draft *draft)
     limits->bytes_per_s = set->set_bytes_per_s_case ? set->bytes_per_s : limits->bytes_per_s;
     limits->leases = set->set_leases_case ? set->leases : limits->leases;
     limits->watches = set->set_watches_case ? set->watches : limits->watches;
+    limits->work = set->set_work_case ? set->work : limits->work;
+    limits->work_per_s = set->set_work_per_s_case ? set->work_per_s : limits->work_per_s;
 }
 
 static void begin_draft(const Kv__UserSet *set, const struct kv_user *former, struct draft *draft)
