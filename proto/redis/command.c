@@ -37,6 +37,7 @@ kv_redis_refuse(struct kv_redis_call *call, int status, const char *message, con
     reply.code = (Kv__Code)-status;
     reply.message = (char *)(uintptr_t)message;
     call->request = NULL;
+    call->meets_limit = status == KV_TOO_LARGE || status == KV_BUSY;
     kv_redis_render(call, &reply, call->out);
 }
 

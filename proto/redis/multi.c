@@ -7,6 +7,7 @@
 #include "common/budget.h"
 #include "common/math/min_max.h"
 #include "proto/commands.h"
+#include "proto/gates.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -208,6 +209,7 @@ translate_part(struct kv_redis_call *exec, const uint8_t **p, struct kv_buf *ans
     }
     if (part->request && !(kv_command_flags(part->request) & KV_IN_TXN)) {
         part->request = NULL;
+        part->meets_limit = true;
         kv_redis_write_error(&out, "ERR the command is not possible in a transaction");
     }
     if (part->request) {
@@ -387,22 +389,37 @@ static bool may_exec(struct kv_redis_call *call)
     return true;
 }
 
+/* Redis would run the command, and the later ones may rely on that. */
+static void refuse_all(struct kv_redis_call *exec, const struct kv_redis_call *refused)
+{
+    const struct kv_slice error = kv_slice_of(refused->answer.data + 1, refused->answer.size - 3);
+
+    kv_redis_write_error(
+        exec->out, KV_REDIS_EXEC_ABORT "%.*s", (int)error.size, (const char *)error.data);
+}
+
 static void end_parts(struct kv_redis_call *exec)
 {
     const struct rest *rest = exec->memo;
-    bool needs_store = exec->client->watched.size > 0;
+    const struct kv_redis_call *refused = NULL;
+    bool needs_store = exec->client->watched.size > 0, writes = false;
     uint32_t n_messages = 0;
 
     for (uint32_t i = 0; i < exec->n_parts; i++) {
         const struct kv_redis_call *part = exec->parts[i];
 
+        kv_fiber_step();
+        refused = !refused && part->meets_limit ? part : refused;
+        writes = writes || (part->request && kv_command_writes(part->request));
         exec->is_long = exec->is_long || part->is_long;
         needs_store = needs_store || part->request;
         n_messages += part->command && kv_redis_has_trait(part->command, KV_REDIS_PUBLISHES);
     }
     exec->is_long = exec->is_long || rest->answer_bytes > KV_NET_RENDER_BYTES ||
                     n_messages > QUICK_MESSAGES_MAX;
-    if (needs_store) {
+    if (refused && writes && exec->client->machine_version >= KV_SINCE_WHOLE_MULTI) {
+        refuse_all(exec, refused);
+    } else if (needs_store) {
         ask_txn(exec);
     } else {
         render_parts(exec, NULL, exec->out);

@@ -248,6 +248,7 @@ struct kv_redis_call {
     bool has_run;      /* it was neither rejected nor queued */
     bool is_long;      /* `translate` took long, or `render` may */
     bool is_partial;   /* `translate` has paused: kv_redis_translate_more() goes on */
+    bool meets_limit;  /* this front has refused it for a limit that Redis lacks */
     bool is_denied;    /* with NOAUTH or NOPERM, by this front */
     uint8_t misrouted; /* Kv__Code, if this front has answered MOVED or SPREAD */
     bool is_secret;    /* its words may have a password: they are shown nowhere, and are cleansed */

@@ -282,6 +282,68 @@ void kv_answer_refuse(struct kv_answer *answer, int status)
     answer->reply.hint = &answer->refusal.hint;
 }
 
+bool kv_answer_meets_limit(const struct kv_answer *answer, int status)
+{
+    const Kv__Hint *hint = &answer->refusal.hint;
+
+    switch (status) {
+    case KV_TOO_LARGE:
+        /* A string of Redis ends at the same size. */
+        return strcmp(hint->limit, "value-limit") != 0 || hint->limit_value != KV_STRING_BYTES_MAX;
+    case KV_OUT_OF_BOUNDS:
+        return strcmp(hint->limit, "ttl-max") == 0;
+    default:
+        return status == KV_NO_SPACE || status == KV_QUOTA || status == KV_BUSY;
+    }
+}
+
+/* Validation has bounded the depth of this recursion by KV_TXN_DEPTH_MAX. */
+static bool has_cut_reply(const Kv__Txn *txn, const Kv__TxnResult *result)
+{
+    Kv__Request *const *operations = result->succeeded ? txn->then : txn->otherwise;
+
+    for (size_t i = 0; i < result->n_replies; i++) {
+        if (kv_reply_is_cut(operations[i], result->replies[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool kv_reply_is_cut(const Kv__Request *request, const Kv__Reply *reply)
+{
+    switch (reply->result_case) {
+    case KV__REPLY__RESULT_RANGE:
+        return reply->range->more && request->range->limit == 0;
+    case KV__REPLY__RESULT_HASH_SCAN:
+        return reply->hash_scan->more && request->hash_scan->limit == 0;
+    case KV__REPLY__RESULT_HASH_NAMES:
+        return reply->hash_names->more && request->hash_names->limit == 0;
+    case KV__REPLY__RESULT_SET_MEMBERS:
+        return reply->set_members->more && request->set_members->limit == 0;
+    case KV__REPLY__RESULT_ZSET_RANGE:
+        return reply->zset_range->more &&
+               (request->zset_range->limit == 0 ||
+                reply->zset_range->n_members < request->zset_range->limit);
+    case KV__REPLY__RESULT_STREAM_RANGE:
+        return reply->stream_range->more;
+    case KV__REPLY__RESULT_STREAM_READ:
+    case KV__REPLY__RESULT_GROUP_READ:
+        for (size_t i = 0; i < reply->stream_read->n_streams; i++) {
+            if (reply->stream_read->streams[i]->more) {
+                return true;
+            }
+        }
+        return false;
+    case KV__REPLY__RESULT_GROUP_PENDING:
+        return reply->group_pending->next != NULL;
+    case KV__REPLY__RESULT_TXN:
+        return has_cut_reply(request->txn, reply->txn);
+    default:
+        return false;
+    }
+}
+
 static int refuse_in_flood(const struct kv_machine *machine, struct kv_answer *answer)
 {
     answer->refusal.hint.limit = (char *)(uintptr_t) "data-limit";

@@ -89,6 +89,11 @@ void kv_machine_reset_scratch(struct kv_machine *machine);
 void kv_answer_init(struct kv_answer *answer);
 /* Makes the refusal that came with this status the reply. */
 void kv_answer_refuse(struct kv_answer *answer, int status);
+/* Tells whether a command has failed for a limit that Redis lacks. */
+bool kv_answer_meets_limit(const struct kv_answer *answer, int status);
+/* Tells whether a limit has left out elements that the read asked for, at any depth of a
+ * transaction. A page with a limit and a cursor is whole at any length. */
+bool kv_reply_is_cut(const Kv__Request *request, const Kv__Reply *reply);
 /* Memory for the reply, until the next command. */
 static inline void *kv_reply_alloc(struct kv_machine *machine, size_t size)
 {

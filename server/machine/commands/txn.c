@@ -289,9 +289,21 @@ static int run_operation(struct kv_machine *machine,
     return status ? status : take_room(machine, answer, room);
 }
 
+/* Tells whether the transaction is a MULTI that writes. Its later commands rely on the earlier
+ * ones, as DEL relies on the LRANGE before it. So no command may fail where Redis would run it. */
+static bool is_whole_or_nothing(const struct kv_machine *machine, const Kv__Txn *txn)
+{
+    return txn->each_alone && txn->reply_limit == 0 && !machine->reading &&
+           machine->store.writer == KV_WRITER_REDIS &&
+           kv_machine_has(machine, KV_SINCE_WHOLE_MULTI);
+}
+
 /* Tells whether an operation's error ends a transaction with each_alone. Redis never does a part of
  * a MULTI for lack of memory. A group of a pipeline is no MULTI: it has a reply limit. */
-static bool aborts_all(const struct kv_machine *machine, const Kv__Txn *txn, int status)
+static bool aborts_all(const struct kv_machine *machine,
+                       const Kv__Txn *txn,
+                       const struct kv_answer *answer,
+                       int status)
 {
     /* A client sends all of the request again after MOVED (H8). */
     if (status == KV_MOVED) {
@@ -299,6 +311,9 @@ static bool aborts_all(const struct kv_machine *machine, const Kv__Txn *txn, int
     }
     if (txn->reply_limit > 0) {
         return status == KV_TOO_LARGE;
+    }
+    if (is_whole_or_nothing(machine, txn)) {
+        return kv_answer_meets_limit(answer, status);
     }
     return status == KV_NO_SPACE && txn->each_alone && machine->store.writer == KV_WRITER_REDIS;
 }
@@ -324,13 +339,17 @@ static int run_alone(struct kv_machine *machine,
 
     kv_store_save(&machine->store, &point);
     status = run_operation(machine, step, room, answer);
+    if (status == 0 && is_whole_or_nothing(machine, txn) &&
+        kv_reply_is_cut(step->request, &answer->reply)) {
+        status = kv_reply_too_large(machine, answer, "read less in one transaction");
+    }
     if (status == 0 && !machine->reading) {
         kv_machine_evict_for_changes(machine, &point, live_bytes);
         status = kv_machine_check_space(machine, &point, live_bytes, &answer->refusal);
         status = status ? status : kv_check_quotas(machine, &point, &answer->refusal);
     }
     kv_scripts_settle(&machine->scripts, scripts, machine->reading || status == 0);
-    if (status == 0 || machine->store.gave_up || aborts_all(machine, txn, status)) {
+    if (status == 0 || machine->store.gave_up || aborts_all(machine, txn, answer, status)) {
         return status;
     }
     if (!machine->reading) {

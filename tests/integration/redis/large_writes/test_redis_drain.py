@@ -1,0 +1,59 @@
+"""A MULTI that reads a collection and deletes it returns all elements, or changes nothing."""
+
+import pytest
+
+from kvcluster import WITH_REDIS
+from resp import ask, say
+
+pytestmark = pytest.mark.cluster(options=[WITH_REDIS])
+OK = b"+OK\r\n"
+FILLS = {"list": lambda i, value: ("RPUSH", "c", value),
+         "hash": lambda i, value: ("HSET", "c", value, value),
+         "set": lambda i, value: ("SADD", "c", value),
+         "zset": lambda i, value: ("ZADD", "c", i, value),
+         "stream": lambda i, value: ("XADD", "c", "*", "f", value)}
+DRAINS = [("list", "LRANGE c 0 -1", "DEL c"), ("list", "LRANGE c 0 -1", "LTRIM c 1 0"),
+          ("hash", "HGETALL c", "DEL c"), ("hash", "HKEYS c", "DEL c"), ("hash", "HVALS c", "DEL c"),
+          ("set", "SMEMBERS c", "DEL c"),
+          ("zset", "ZRANGEBYSCORE c -inf +inf", "ZREMRANGEBYSCORE c -inf +inf"),
+          ("zset", "ZRANGEBYSCORE c -inf +inf LIMIT 0 99999", "DEL c"),
+          ("stream", "XRANGE c - +", "XTRIM c MAXLEN 0"), ("stream", "XREAD STREAMS c 0", "DEL c")]
+
+
+def fill(client, kind, n):
+    assert say(client, "FLUSHALL") == OK
+    for first in range(0, n, 1000):
+        ask(client, [FILLS[kind](i, b"%07d" % i + b"v" * 993) for i in range(first, min(first + 1000, n))])
+
+
+def execute(client, *lines):
+    return ask(client, [("MULTI",), *(line.split() for line in lines), ("EXEC",)])[-1]
+
+
+@pytest.fixture
+def client(cluster):
+    with cluster.followers()[0].redis() as client:
+        yield client
+
+
+@pytest.fixture
+def low_reply_limit(cluster):
+    before = cluster.kvctl("config", "get", "reply-limit").stdout.split()[-1]
+    cluster.kvctl("config", "set", "reply-limit", "64KiB")
+    yield
+    cluster.kvctl("config", "set", "reply-limit", before)
+
+
+@pytest.mark.parametrize("kind, read, delete", DRAINS)
+def test_a_read_beyond_the_limit_ends_the_transaction(client, low_reply_limit, kind, read, delete):
+    fill(client, kind, 100)
+    before = say(client, read)
+    answer = execute(client, "SET other 1", read, delete)
+    assert answer.startswith(b"-ERR ") and b"reply-limit" in answer
+    assert (say(client, read), say(client, "EXISTS other")) == (before, b":0\r\n")
+
+
+def test_an_error_that_redis_has_too_leaves_the_other_commands_done(client):
+    fill(client, "list", 1)
+    answer = execute(client, "INCR c", f"SETRANGE s {512 << 20} x", "DEL c")
+    assert answer.startswith(b"*3\r\n-WRONGTYPE") and answer.endswith(b"(proto-max-bulk-len)\r\n:1\r\n")
