@@ -88,7 +88,7 @@ target_sources(client_script_test PRIVATE support/c/machine/request_text.c)
 # It reads tests/scenarios.
 target_compile_definitions(client_scenarios_test PRIVATE KV_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 # Logs of the releases, and what their machines made of them.
-foreach(commit a35bb3f 1e0d0cec 7a33d8d1)
+foreach(commit a35bb3f 1e0d0cec 7a33d8d1 2c9bc3db)
     set(released ${CMAKE_CURRENT_SOURCE_DIR}/fixtures/${commit}/machine.tar.xz)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${released})
     file(ARCHIVE_EXTRACT INPUT ${released} DESTINATION ${CMAKE_CURRENT_BINARY_DIR}/fixtures/${commit})

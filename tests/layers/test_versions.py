@@ -19,7 +19,7 @@ import pytest
 ROOT = pathlib.Path(os.environ.get("KVD_SOURCE_DIR", pathlib.Path(__file__).parents[2]))
 FIXTURES = ROOT / "tests" / "fixtures"
 FIRST = "a35bb3f"
-COMMITS = [FIRST, "1e0d0cec", "7a33d8d1"]
+COMMITS = [FIRST, "1e0d0cec", "7a33d8d1", "2c9bc3db"]
 
 COMMENT = re.compile(r"/\*.*?\*/", re.S)
 # What no client reads; among it the last words of a process, which leave no state behind.

@@ -23,7 +23,6 @@ PROGRAMS = pathlib.Path(__file__).parent / "clients"
 APP = "app/"
 CONFIG = APP + "config/"
 SETTING = CONFIG + "setting"
-WITH_STREAMS = WITH_JSON = released.Release("0.12.0", commit=None, machine_version=12)
 
 
 class Service:
@@ -243,14 +242,14 @@ def common_services(life, node_package):
     yield of_api(life, Watcher, "etcd-watch", released.TENTH, SETTING)
     yield of_api(life, Writer, "etcd-writer", released.TENTH)
     yield of_api(life, TableWriter, "dynamodb-writer", released.ELEVENTH)
-    yield of_api(life, StreamConsumer, "dynamodb-consumer", WITH_STREAMS)
+    yield of_api(life, StreamConsumer, "dynamodb-consumer", released.TWELFTH)
 
 
 def all_services(life, node_package):
     yield from common_services(life, node_package)
     yield of_api(life, Queue, "redis-queue", released.TENTH)
     yield of_api(life, Cache, "redis-cache", released.TENTH)
-    yield of_api(life, DocumentWriter, "redis-json", WITH_JSON)
+    yield of_api(life, DocumentWriter, "redis-json", released.TWELFTH)
 
 
 def sharded_services(life, node_package):

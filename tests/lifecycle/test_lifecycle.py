@@ -17,7 +17,7 @@ from life import Life
 
 pytestmark = pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer does not fit the memory cap")
 LONG_FORM = [(released.ALL[seed % len(released.ALL)], seed) for seed in chance.seeds(0, 20)]
-# 0.10.0 has more clients than 0.1.0, and a larger upgrade than 0.11.0.
+# 0.10.0 has more clients than 0.1.0, and a larger upgrade than the later releases.
 SHORT_FORM = [(released.TENTH if released.TENTH in released_build.WANTED else released.FIRST, 0)]
 
 
@@ -54,7 +54,7 @@ def test_clients_outlive_each_step(release, seed, package, tmp_path, tmp_path_fa
 
 @pytest.mark.parametrize("seed", chance.seeds(0, 3)[:3] or [0])
 def test_clients_outlive_each_step_of_shards(seed, package, tmp_path):
-    release = released.ELEVENTH if seed else None
+    release = (released.ELEVENTH, released.TWELFTH)[seed % 2] if seed else None
     if release:
         released_build.build_once(release)
     with sharded.ShardedLife(tmp_path, random.Random(seed), is_long=bool(seed)) as life:

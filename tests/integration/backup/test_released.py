@@ -126,7 +126,8 @@ def test_check_config_prints_a_newer_option_only_when_it_is_set(tmp_path):
     then[then.index('protocols: "kvd,etcd,memcached"')] = 'protocols: "kvd,etcd,memcached,dynamodb"'
     assert lines(KVD) == lines(KVD, "--etcd-metrics=off") == then
     assert set(lines(KVD, "--console-edit")) == {*then, "console-edit: true"}
-    assert lines(released_build.build_once(released.ELEVENTH) / "bin/kvd") == then
+    for release in released.ALL[2:]:
+        assert lines(released_build.build_once(release) / "bin/kvd") == then
 
 
 @pytest.mark.parametrize("release", released_build.WANTED[:2], ids=released.name_of)

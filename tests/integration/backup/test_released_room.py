@@ -156,6 +156,7 @@ LARGEST = {
     released.ELEVENTH: {"increments": 8000, "megabytes": 16, "heap": 25, "loaded": 8,
                         "fields": 200000},
 }
+LARGEST[released.TWELFTH] = LARGEST[released.TENTH]
 
 
 def run_largest(node, sizes):

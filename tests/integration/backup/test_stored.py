@@ -11,13 +11,16 @@ import socket
 import struct
 import subprocess
 import sys
+import time
 
 import pytest
 
 import released
 from kvcluster import (HELLO_REPLY, HOST, KVCTL, KVD, PATIENCE_S, REPLY, REQUEST, ROOT, STREAM_ITEM,
-                       Cluster, kv)
+                       Cluster, kv, wait_until)
+from resp import decode
 from shards import Shards
+from wrong_clocks import WrongCluster
 
 sys.path += [str(released.FIXTURES / release.commit) for release in released.ALL]
 import conversation  # noqa: E402
@@ -27,6 +30,7 @@ OPTIONS = ["--wal-segment-size=20MiB"]
 STREAMS = ("watch", "subscribe")
 # The first release has no other ports, no users and no backups.
 LATER = released.ALL[1:]
+WITH_SHARDS = released.ALL[2:]
 
 
 def of(*releases):
@@ -200,7 +204,8 @@ def test_a_single_node(then, stored, tmp_path):
             ("key_history", 0),
             ("lease_info", 0),
         } <= seen
-        seen = check_answers(then, node, stored / "one.written", [*LEFT, "KeyValue.expires_at_ms"])
+        of_the_writes = ["KeyValue.expires_at_ms", "KeyVersion.unix_ms"]
+        seen = check_answers(then, node, stored / "one.written", [*LEFT, *of_the_writes])
         assert len(seen) > 50
         assert "snapshot_refused" not in node.log.read_text()
         assert node.terminate() == 0
@@ -246,6 +251,20 @@ def test_each_port_answers_as_then(release, stored, tmp_path, is_upgraded):
         # Until then the status says what the rise waits for.
         allowed = () if is_upgraded else ("~kvctl status", "~kvctl status --json", "~http /status")
         check_conversation(node, stored / "one.asked", allowed=allowed)
+
+
+@of(*released.ALL[3:])
+@pytest.mark.parametrize("is_upgraded", [False, True], ids=["as-stored", "upgraded"])
+def test_the_streams_of_tables(stored, tmp_path, is_upgraded):
+    """The node's clock shows the time of the recording, because streams drop old records."""
+    cluster = WrongCluster(tmp_path, nodes=1, options=conversation.OPTIONS)
+    node = cluster.nodes[1]
+    node.set_clock(wall_s=int((stored / "tables.time").read_text()) + 60 - int(time.time()))
+    shutil.copytree(stored / "tables", node.directory, copy_function=copy_sparse)
+    with cluster:
+        if is_upgraded:
+            assert node.call(cluster_upgrade=kv.ClusterUpgrade()).code == kv.OK
+        check_conversation(node, stored / "tables.asked")
 
 
 @of(released.TENTH)
@@ -351,8 +370,20 @@ def check_shards(home, stored):
     check_conversation(home.nodes[1], stored / "shards.asked")
 
 
-@of(released.ELEVENTH)
-def test_two_shards(stored, tmp_path):
+def check_links(shards):
+    """The stored secret still links the shards, so a plain message crosses them."""
+    one, two = (shard.nodes[1] for shard in shards.values())
+    for node in one, two:
+        wait_until(lambda: all(link.is_reached for link in node.links()), "the links work")
+    with one.redis() as publisher, two.redis() as subscriber:
+        for channel in shards.key_on(1), shards.key_on(2):
+            subscriber.call("SUBSCRIBE", channel)
+            assert publisher.call("PUBLISH", channel, "crossed").startswith(b":")
+            assert decode(subscriber.read())[1:] == [channel.encode(), b"crossed"]
+
+
+@of(*WITH_SHARDS)
+def test_two_shards(release, stored, tmp_path):
     """Slots move before the activation of the new machine version, and back after it."""
     shards = Shards(tmp_path, joined=False)
     for number, shard in shards.items():
@@ -360,6 +391,8 @@ def test_two_shards(stored, tmp_path):
                         copy_function=copy_sparse)
     with shards:
         shards.tell()  # the nodes had other ports
+        if release != released.ELEVENTH:
+            check_links(shards)
         shards.move(range(12000, 16384), 1)
         for shard in shards.values():
             shard.must(cluster_upgrade=kv.ClusterUpgrade())
@@ -367,7 +400,7 @@ def test_two_shards(stored, tmp_path):
         check_shards(shards[1], stored)
 
 
-@of(released.ELEVENTH)
+@of(*WITH_SHARDS)
 def test_a_backup_set(stored, tmp_path):
     one, two = (conversation.restored(tmp_path / n, stored / "sets", "--shard", n) for n in "12")
     with one, two:

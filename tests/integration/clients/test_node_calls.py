@@ -13,7 +13,7 @@ from google.protobuf.message import Message
 from kvcluster import KVD, PATIENCE_S, ROOT
 from node_package import NPM_INSTALL, TSC, TYPESCRIPT, copy_sources, run
 from pythoncase import PROJECT, kvd
-from released import ELEVENTH, TENTH
+from released import ELEVENTH, TENTH, TWELFTH
 from typed_calls import CONSTANTS, JAVASCRIPT, PYTHON, camel_case, results_of
 
 from kvd.commands import DataCommands
@@ -119,7 +119,7 @@ def test_typescript_accepts_new_and_released_programs_and_refuses_mistakes(proje
                  "c.zsetRemoveRange('k', {})", "(await c.zsetRank('k', 'a')) + 1"]
     refused = "".join(f"// @ts-expect-error\n{mistake};\n" for mistake in mistakes)
     (project / "calls.mts").write_text(f"{PROGRAM}declare const any: any;\n{refused}")
-    commits = TENTH.commit, ELEVENTH.commit
+    commits = TENTH.commit, ELEVENTH.commit, TWELFTH.commit
     for commit in commits:
         guide = run(["git", "show", f"{commit}:docs/guide/node.md"], ROOT)
         old = run(["git", "show", f"{commit}:client/node/lib/index.d.ts"], ROOT)

@@ -154,8 +154,9 @@ def test_shards_agree_on_short_history(tmp_path):
         assert mode(2) == 0
 
 
-@pytest.mark.parametrize("release", released_build.WANTED, ids=released.name_of)
+@pytest.mark.parametrize("release", released_build.WANTED[:3], ids=released.name_of)
 def test_an_upgraded_cluster_keeps_one_history_until_it_is_told(release, tmp_path):
+    """The releases before 0.12.0 have no short history."""
     released_build.build_once(release)
     with released_build.ClusterThen(release, tmp_path, nodes=1) as cluster:
         first = cluster.leader().put(b"app/host", b"old").revision

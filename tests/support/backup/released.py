@@ -12,7 +12,8 @@ Release = collections.namedtuple("Release", "name commit machine_version")
 FIRST = Release("0.1.0", "a35bb3f", 1)
 TENTH = Release("0.10.0", "1e0d0cec", 10)
 ELEVENTH = Release("0.11.0", "7a33d8d1", 11)
-ALL = [FIRST, TENTH, ELEVENTH]
+TWELFTH = Release("0.12.0", "2c9bc3db", 12)
+ALL = [FIRST, TENTH, ELEVENTH, TWELFTH]
 
 
 def name_of(release):

@@ -32,6 +32,13 @@ static const struct recording recordings[] = {
     {"7a33d8d1/ports", 11},
     {"7a33d8d1/shard1", 11},
     {"7a33d8d1/shard2", 11},
+    {"2c9bc3db/random", 12},
+    {"2c9bc3db/one", 12},
+    {"2c9bc3db/ports", 12},
+    {"2c9bc3db/shard1", 12},
+    {"2c9bc3db/shard2", 12},
+    {"2c9bc3db/tables", 12},
+    {"2c9bc3db/bounds", 12},
 };
 enum { N_RECORDINGS = sizeof recordings / sizeof recordings[0] };
 

@@ -1,5 +1,5 @@
 /* Every build must give the same replies, states and counts for a fixed log of JSON commands.
- * test_packages_arm64.py runs this program on arm64. Once machine version 12 is released, another
+ * test_packages_arm64.py runs this program on arm64. Machine version 12 is released, so another
  * hash needs a new version. */
 #include "server/machine/machine.h"
 #include "tests/support/c/machine/access_rig.h"

@@ -318,7 +318,7 @@ static void counts_never_change(void **state)
         "  cmsgpack.unpack(cmsgpack.pack({text, struct.pack('d', v)})) end "
         "return order";
     static const uint64_t steps[KV_MACHINE_VERSION + 1] = {
-        [10] = 993600, [11] = 993800, [12] = 993600};
+        [10] = 993600, [11] = 993800, [12] = 993600, [13] = 993600};
 
     for (version = 10; version <= KV_MACHINE_VERSION; version++) {
         const struct run run = run_with_seed(state, script, 0);
