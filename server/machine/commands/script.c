@@ -315,8 +315,8 @@ static int check_limits(const struct script *script, const struct kv_answer *cal
                         call->refusal.error.message);
 }
 
-/* No node has seen the request, so the gates of the active version are checked here. From version 12
- * on, the translation of a call sets only fields of the active version. */
+/* No node has seen the request, so the gates of the active version are checked here. From version
+ * 12 on, the translation of a call sets only fields of the active version. */
 static int
 check_gates(struct kv_machine *machine, const Kv__Request *request, struct kv_error *ret_error)
 {
