@@ -1,4 +1,4 @@
-# Runs one command in a clone with the full history, as root on Debian 12.
+# Runs one command in a clone with the full history, as root on Debian.
 name: debian
 on:
   workflow_call:
@@ -6,13 +6,16 @@ on:
       command:
         type: string
         required: true
+      debian:
+        type: number
+        default: 12
 permissions:
   contents: read
 jobs:
   run:
     runs-on: ubuntu-24.04
     container:
-      image: debian:12
+      image: debian:${{ inputs.debian }}
       # The tests make namespaces and mounts, and start a Docker daemon with its data in /tmp.
       options: --privileged --init --volume /tmp
     env:
@@ -28,6 +31,9 @@ jobs:
         with:
           fetch-depth: 0 # the tests build the releases
           persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v3 # the tests take their newest peers from conda-forge
+        with:
+          init-shell: none
       - uses: actions/cache@v5
         with:
           path: |

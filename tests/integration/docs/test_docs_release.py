@@ -27,6 +27,15 @@ def test_actionlint_accepts_the_workflows():
                    check=True)
 
 
+def test_the_jobs_of_the_workflow_run_each_label_of_ci_once():
+    labels = re.search(r"ctest_labels=\((.*)\)", (ROOT / "tests" / "run").read_text())[1].split()
+    wanted = {*labels, "format", "lint"} - {"slow", "heavy", "roots", "packages"}
+    job = yaml.safe_load((WORKFLOWS / "ci.yml").read_text())["jobs"]["ci"]
+    named = [word for row in job["strategy"]["matrix"]["include"]
+             for word in row["labels"].split()[1::2]]
+    assert sorted(named) == sorted(wanted)
+
+
 def test_the_nightly_workflow_runs_each_part():
     parts = re.search(r"all_parts=\((.*)\)", (ROOT / ".ci" / "nightly").read_text())[1].split()
     job = yaml.safe_load((WORKFLOWS / "nightly.yml").read_text())["jobs"]["nightly"]

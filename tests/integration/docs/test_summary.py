@@ -1,5 +1,6 @@
 """How tests/run counts: nothing that failed, crashed or did not run may look like a pass."""
 
+import shutil
 import subprocess
 
 import pytest
@@ -57,7 +58,7 @@ def test_pytest_cases_are_counted_one_by_one(tmp_path):
     ("compose", "the base image cannot be made: no space", 1),
     ("released", "commit a35bb3f is not in this clone", 1),
     ("released", "commit a35bb3f, built by this compiler: error&#10;stopped", 0),
-    ("chart", "kubernetes-helm 4.2 comes from conda-forge: micromamba is missing", 0),
+    ("chart", "kubernetes-helm 4.2 comes from conda-forge: micromamba is missing", 1),
 ])
 def test_ci_allows_only_the_listed_skips(tmp_path, name, message, failed):
     report = f'<testcase name="x"/><testcase name="y[1]"><skipped message="{message}"/></testcase>'
@@ -94,6 +95,15 @@ def test_no_report_is_a_failure(tmp_path):
 def test_wrong_usage_of_the_nightly_run(command):
     result = subprocess.run(command.split(), cwd=ROOT, capture_output=True, text=True)
     assert result.returncode == 2 and command.split()[-1] in result.stderr and not result.stdout
+
+
+def test_ci_fails_at_once_without_micromamba(tmp_path):
+    for name in "dirname", "nproc":
+        (tmp_path / name).symlink_to(shutil.which(name))
+    result = subprocess.run([ROOT / ".ci" / "run"], env={"PATH": tmp_path}, capture_output=True,
+                            text=True)
+    assert result.returncode == 1 and "needs micromamba" in result.stderr
+    assert result.stdout.splitlines() == ["FAILED: micromamba", "0 passed, 1 failed"]
 
 
 @pytest.mark.parametrize("arguments", [["--frob"], ["--label", "nonsense"], ["--preset", "fast"]])
