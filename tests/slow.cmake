@@ -18,7 +18,8 @@ set_property(TEST
     integration/redis_users integration/rejoin integration/released integration/repair_from_set
     integration/running_clients integration/second_region integration/shard_backups integration/shard_commands
     integration/shard_links integration/shard_pubsub integration/short_history integration/silent_leader
-    integration/stored integration/tls integration/vectors memory/dynamodb_memory memory/memory memory/resharding
+    integration/stored integration/tls integration/vectors memory/deletions
+    memory/dynamodb_memory memory/memory memory/resharding
     memory/soak property/machine_expiry_test property/machine_list_test property/machine_packing_test
     property/machine_sessions_random_test property/machine_set_test property/machine_snapshot_damage_test
     property/machine_zset_test property/raft_snapshot_crash_test unit/node_bounds_test unit/node_counts_test

@@ -212,17 +212,14 @@ struct kv_cache_scope kv_cache_read_scope(const struct kv_machine *machine,
 void kv_cache_note_range(struct kv_machine *machine, const Kv__Range *range);
 
 /* --- generic.c --- */
-/* Gathers the live records of a range into machine->records after the first *n, until there are
- * `limit` (0: all). KV_TOO_LARGE. */
-struct kv_gathering {
-    const Kv__KeyRange *range;
-    uint64_t limit;
-    bool skips_protected;
-};
-int kv_gather_range(struct kv_machine *machine,
-                    const struct kv_gathering *gathering,
-                    size_t *n,
-                    struct kv_answer *answer) KV_MUST_CHECK;
+/* Counts the work of a walk that the command is about to make, and adds its keys to *n, until there
+ * are `limit` (0: all). walk->fn gets each key, and changes nothing. KV_TOO_LARGE, KV_BUSY. */
+struct kv_walk;
+int kv_survey_walk(struct kv_machine *machine,
+                   const struct kv_walk *walk,
+                   uint64_t limit,
+                   size_t *n,
+                   struct kv_answer *answer) KV_MUST_CHECK;
 
 /* --- range.c --- */
 /* Counts as Range does with count_only: it leaves keys out by rights and slots. */

@@ -3,9 +3,11 @@
 #include "server/machine/commands/command.h"
 #include "server/machine/commands/past.h"
 #include "server/machine/commands/shards/slots.h"
+#include "server/machine/state/walk.h"
 #include "server/machine/store/shards/filter.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 int kv_validate_delete(const Kv__Request *request,
                        const struct kv_machine_settings *settings,
@@ -70,54 +72,45 @@ static bool is_flush_in_move(const struct kv_shards *shards, const Kv__KeyRange 
            !(kv_range_slot(&shards->table->homes, range, &slot) && slot == KV_HOME_SLOT);
 }
 
-/* Moves the walk past the keys of a prefix. False: no key can follow them. */
-static bool skip_prefix(struct kv_slot_walk *walk, struct kv_slice prefix)
+int kv_survey_walk(struct kv_machine *machine,
+                   const struct kv_walk *walk,
+                   uint64_t limit,
+                   size_t *n,
+                   struct kv_answer *answer)
 {
-    struct kv_bounds bounds;
-
-    kv_bounds_of_prefix(prefix, &bounds);
-    if (bounds.has_end) {
-        kv_tree_seek(&walk->store->tree, bounds.end, &walk->cursor);
-    }
-    return bounds.has_end;
-}
-
-int kv_gather_range(struct kv_machine *machine,
-                    const struct kv_gathering *gathering,
-                    size_t *n,
-                    struct kv_answer *answer)
-{
-    const Kv__KeyRange *range = gathering->range;
-    const uint64_t limit = gathering->limit;
+    struct kv_store *store = &machine->store;
     const bool costs_itself = kv_machine_version(machine) < 2;
+    const size_t mark = kv_copies_mark(&store->copies);
     const size_t before = *n;
-    struct kv_slot_walk walk;
+    struct kv_slot_walk keys;
     int status = kv_machine_work(machine, costs_itself, answer);
 
-    if (is_flush_in_move(machine->store.shards, range)) {
-        return refuse_in_move(machine->store.shards, answer);
+    if (is_flush_in_move(store->shards, walk->range)) {
+        return refuse_in_move(store->shards, answer);
     }
-    kv_slot_walk_init(&walk, &machine->store, range);
+    kv_slot_walk_init(&keys, store, walk->range);
     while (status == 0 && (limit == 0 || *n < limit)) {
         const struct kv_record *record = NULL;
         struct kv_slice prefix;
 
-        status = kv_slot_walk_next(&walk, &answer->refusal, &record);
+        status = kv_slot_walk_next(&keys, &answer->refusal, &record);
         if (!record) {
             break;
         }
         status = kv_machine_work(machine, 1, answer);
-        if (!gathering->skips_protected ||
-            !kv_protected_find(&machine->store.cache.protected, kv_record_key(record), &prefix)) {
-            kv_machine_reserve_records(machine, *n + 1);
-            machine->records[(*n)++] = record;
-        } else if (!skip_prefix(&walk, prefix)) {
+        if (!walk->skips_protected ||
+            !kv_protected_find(&store->cache.protected, kv_record_key(record), &prefix)) {
+            ++*n;
+            (void)walk->fn(walk->arg, record);
+        } else if (!kv_walk_skip_prefix(store, prefix, &keys.cursor)) {
             break;
         }
+        kv_copies_rewind(&store->copies, mark);
     }
+    kv_copies_rewind(&store->copies, mark);
     /* A smaller limit would not help, but the hidden keys go by themselves. */
-    if (status != 0 && walk.hidden_work > machine->store.work_max / 2) {
-        return refuse_in_move(machine->store.shards, answer);
+    if (status != 0 && keys.hidden_work > store->work_max / 2) {
+        return refuse_in_move(store->shards, answer);
     }
     /* A command may name many that are empty. */
     if (status == 0 && !costs_itself && *n == before) {
@@ -126,45 +119,77 @@ int kv_gather_range(struct kv_machine *machine,
     return status;
 }
 
-static int gather_victims(struct kv_machine *machine,
-                          const Kv__Delete *command,
-                          size_t *ret_n,
-                          struct kv_answer *answer)
+/* A deletion passes its keys twice, and keeps no list of them. The survey finds out whether it is
+ * within all limits. Only then are the keys deleted. */
+struct deletion {
+    struct kv_machine *machine;
+    const Kv__Delete *command;
+    struct kv_walk walk;
+    /* Of the survey. A key that is named twice counts twice. */
+    size_t n_found;
+    uint64_t tombstone_bytes, reply_bytes;
+    size_t n_ranges;          /* up to the last one that has a key */
+    struct kv_slice last_key; /* at which that range has reached the limit; else empty */
+    /* Of the second pass. */
+    bool is_last_range;
+    size_t n_deleted;
+};
+
+static void count_victim(struct deletion *deletion, const struct kv_record *record)
 {
-    /* A client of Redis deletes a range only by a flush. */
-    struct kv_gathering gathering = {.limit = command->limit,
-                                     .skips_protected = command->keep_protected ||
-                                                        machine->store.writer == KV_WRITER_REDIS};
-    size_t n = 0;
+    const uint64_t bytes = kv_record_cost(record) - record->value_size;
+
+    deletion->tombstone_bytes += bytes;
+    deletion->reply_bytes += bytes + kv_listed_size(record) + 32;
+}
+
+static int survey_in_range(void *arg, const struct kv_record *record)
+{
+    struct deletion *deletion = arg;
+
+    count_victim(deletion, record);
+    if (deletion->n_found == deletion->command->limit) {
+        const struct kv_slice key = kv_record_key(record);
+        uint8_t *copy = kv_store_alloc(&deletion->machine->store, key.size);
+
+        deletion->last_key = kv_slice_of(memcpy(copy, key.data, key.size), key.size);
+    }
+    return 0;
+}
+
+static int survey(struct deletion *deletion, struct kv_answer *answer)
+{
+    struct kv_machine *machine = deletion->machine;
+    const Kv__Delete *command = deletion->command;
+    const size_t mark = kv_copies_mark(&machine->store.copies);
     int status = 0;
 
     for (size_t i = 0; i < command->n_keys && status == 0; i++) {
-        struct kv_record *record =
+        const struct kv_record *record =
             kv_store_get(&machine->store, kv_slice_of_proto(command->keys[i]));
 
         status = kv_machine_work(machine, 1, answer);
-        if (status == 0 && record) {
-            kv_machine_reserve_records(machine, n + 1);
-            machine->records[n++] = record;
+        if (record) {
+            deletion->n_found++;
+            count_victim(deletion, record);
         }
+        kv_copies_rewind(&machine->store.copies, mark);
     }
+    deletion->walk.fn = survey_in_range;
     for (size_t i = 0; i < command->n_ranges && status == 0; i++) {
-        gathering.range = command->ranges[i];
-        status = kv_gather_range(machine, &gathering, &n, answer);
+        const size_t before = deletion->n_found;
+
+        deletion->walk.range = command->ranges[i];
+        status =
+            kv_survey_walk(machine, &deletion->walk, command->limit, &deletion->n_found, answer);
+        deletion->n_ranges = deletion->n_found > before ? i + 1 : deletion->n_ranges;
     }
-    *ret_n = n;
     return status;
 }
 
-static int check_reply_size(const struct kv_machine *machine, size_t n, struct kv_answer *answer)
+static int
+check_reply_size(const struct kv_machine *machine, uint64_t bytes, struct kv_answer *answer)
 {
-    uint64_t bytes = 0;
-
-    for (size_t i = 0; i < n; i++) {
-        const struct kv_record *record = machine->records[i];
-
-        bytes += kv_record_cost(record) - record->value_size + kv_listed_size(record) + 32;
-    }
     if (bytes <= machine->settings.reply_bytes) {
         return 0;
     }
@@ -178,52 +203,80 @@ static int check_reply_size(const struct kv_machine *machine, size_t n, struct k
                         machine->settings.reply_bytes);
 }
 
-/* Tombstones take memory, too. A page of keys can always be deleted. */
-static int check_tombstones(struct kv_machine *machine, size_t n, struct kv_answer *answer)
+static void delete_victim(struct deletion *deletion, const struct kv_record *record)
 {
-    uint64_t bytes = 0;
+    struct kv_machine *machine = deletion->machine;
 
-    if (n <= kv_page_elements(machine)) {
-        return 0;
+    kv_store_delete(&machine->store, kv_record_key(record));
+    if (deletion->command->return_previous) {
+        kv_copies_hold(&machine->store.copies);
+        kv_answer_key_value(machine, machine->kv_pointers[deletion->n_deleted], record, false);
     }
-    for (size_t i = 0; i < n && bytes <= machine->store.written_max; i++) {
+    deletion->n_deleted++;
+}
+
+static int delete_in_range(void *arg, const struct kv_record *record)
+{
+    struct deletion *deletion = arg;
+
+    if (deletion->is_last_range && deletion->last_key.size > 0 &&
+        kv_slice_compare(kv_record_key(record), deletion->last_key) > 0) {
+        return 1;
+    }
+    delete_victim(deletion, record);
+    return 0;
+}
+
+static void delete_surveyed(struct deletion *deletion)
+{
+    struct kv_store *store = &deletion->machine->store;
+    const Kv__Delete *command = deletion->command;
+    const size_t mark = kv_copies_mark(&store->copies);
+
+    for (size_t i = 0; i < command->n_keys && deletion->n_deleted < deletion->n_found; i++) {
+        const struct kv_record *record = kv_store_get(store, kv_slice_of_proto(command->keys[i]));
+
+        if (record) {
+            delete_victim(deletion, record);
+        }
+        kv_copies_rewind(&store->copies, mark);
         kv_fiber_step();
-        bytes += kv_record_cost(machine->records[i]) - machine->records[i]->value_size;
     }
-    return kv_machine_check_written(machine, bytes, answer);
+    deletion->walk.fn = delete_in_range;
+    for (size_t i = 0; i < deletion->n_ranges; i++) {
+        deletion->walk.range = command->ranges[i];
+        deletion->is_last_range = i + 1 == deletion->n_ranges;
+        (void)kv_walk_keys(store, &deletion->walk);
+    }
 }
 
 int kv_run_delete(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
 {
     const Kv__Delete *command = request->delete_;
-    size_t n = 0;
-    size_t deleted = 0;
-    int status = gather_victims(machine, command, &n, answer);
+    /* A client of Redis deletes a range only by a flush. */
+    const bool skips_protected =
+        command->keep_protected || machine->store.writer == KV_WRITER_REDIS;
+    struct deletion deletion = {.machine = machine,
+                                .command = command,
+                                .walk = {.skips_protected = skips_protected, .arg = &deletion}};
+    int status = survey(&deletion, answer);
 
-    status = status ? status : check_tombstones(machine, n, answer);
+    /* Tombstones take memory, too. A page of keys can always be deleted. */
+    if (status == 0 && deletion.n_found > kv_page_elements(machine)) {
+        status = kv_machine_check_written(machine, deletion.tombstone_bytes, answer);
+    }
     if (status == 0 && command->return_previous) {
-        status = check_reply_size(machine, n, answer);
+        status = check_reply_size(machine, deletion.reply_bytes, answer);
     }
     if (status != 0) {
         return status;
     }
-    kv_machine_reserve_kvs(machine, command->return_previous ? n : 0);
-    for (size_t i = 0; i < n; i++) {
-        const struct kv_record *record = machine->records[i];
-
-        /* One that was named twice is gone by now. */
-        if (kv_store_get(&machine->store, kv_record_key(record))) {
-            kv_store_delete(&machine->store, kv_record_key(record));
-            if (command->return_previous) {
-                kv_answer_key_value(machine, machine->kv_pointers[deleted], record, false);
-            }
-            deleted++;
-        }
-    }
+    kv_machine_reserve_kvs(machine, command->return_previous ? deletion.n_found : 0);
+    delete_surveyed(&deletion);
     kv__delete_result__init(&answer->result.delete_);
-    answer->result.delete_.deleted = deleted;
+    answer->result.delete_.deleted = deletion.n_deleted;
     if (command->return_previous) {
-        answer->result.delete_.n_previous = deleted;
+        answer->result.delete_.n_previous = deletion.n_deleted;
         answer->result.delete_.previous = machine->kv_pointers;
     }
     answer->reply.result_case = KV__REPLY__RESULT_DELETE;

@@ -1,6 +1,7 @@
 /* Swaps two databases of Redis. A database is a range of keys, so each key is renamed. */
 #include "proto/needs.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/state/walk.h"
 
 #include <inttypes.h>
 
@@ -15,22 +16,6 @@ int kv_validate_database_swap(const Kv__Request *request,
                ? 0
                : kv_error_set(
                      ret_error, KV_INVALID, "the databases are 0 to %u", KV_REDIS_DATABASES - 1);
-}
-
-/* Gathers the keys into machine->records, after the first *n. KV_TOO_LARGE. */
-static int
-gather(struct kv_machine *machine, uint32_t database, size_t *n, struct kv_answer *answer)
-{
-    Kv__KeyRange ranges[KV_DATABASE_RANGES_MAX];
-    const size_t n_ranges = kv_database_ranges(database, ranges);
-    int status = 0;
-
-    for (size_t i = 0; i < n_ranges && status == 0; i++) {
-        const struct kv_gathering gathering = {.range = &ranges[i], .skips_protected = true};
-
-        status = kv_gather_range(machine, &gathering, n, answer);
-    }
-    return status;
 }
 
 /* Returns the key of a name in a database, which may borrow `memory`. Empty: there is none. */
@@ -86,32 +71,90 @@ static int swap_key(struct kv_machine *machine,
     return kv_machine_check_written(machine, 0, answer);
 }
 
+/* The swap walks the first database, and then those keys of the second one that it has not written
+ * itself. Their revision tells them apart, except for keys that earlier operations of the same
+ * transaction have written. The survey lists these in machine->records. They are never packed. */
+struct swap {
+    struct kv_machine *machine;
+    const Kv__DatabaseSwap *command;
+    struct kv_answer *answer;
+    bool is_second;
+    size_t n_listed, n_passed;
+};
+
+static int list_written(void *arg, const struct kv_record *record)
+{
+    struct swap *swap = arg;
+
+    if (swap->is_second && record->mod_revision > swap->machine->store.revision) {
+        kv_machine_reserve_records(swap->machine, swap->n_listed + 1);
+        swap->machine->records[swap->n_listed++] = record;
+    }
+    return 0;
+}
+
+static bool is_swapped(struct swap *swap, const struct kv_record *record)
+{
+    if (!swap->is_second || record->mod_revision <= swap->machine->store.revision) {
+        return false;
+    }
+    for (; swap->n_passed < swap->n_listed; swap->n_passed++) {
+        const struct kv_record *listed = swap->machine->records[swap->n_passed];
+        const int order = kv_slice_compare(kv_record_key(listed), kv_record_key(record));
+
+        if (order >= 0) {
+            return order > 0 || listed->version != record->version;
+        }
+    }
+    return true;
+}
+
+static int swap_once(void *arg, const struct kv_record *record)
+{
+    struct swap *swap = arg;
+
+    return is_swapped(swap, record) ? 0
+                                    : swap_key(swap->machine, swap->command, record, swap->answer);
+}
+
+static int walk_databases(struct swap *swap, bool is_survey)
+{
+    const uint32_t databases[] = {swap->command->first, swap->command->second};
+    struct kv_walk walk = {
+        .skips_protected = true, .fn = is_survey ? list_written : swap_once, .arg = swap};
+    size_t n = 0;
+    int status = 0;
+
+    for (size_t at = 0; at < 2; at++) {
+        Kv__KeyRange ranges[KV_DATABASE_RANGES_MAX];
+        const size_t n_ranges = kv_database_ranges(databases[at], ranges);
+
+        swap->is_second = at == 1;
+        for (size_t i = 0; i < n_ranges && status == 0; i++) {
+            walk.range = &ranges[i];
+            status = is_survey ? kv_survey_walk(swap->machine, &walk, 0, &n, swap->answer)
+                               : kv_walk_keys(&swap->machine->store, &walk);
+        }
+    }
+    return status;
+}
+
 int kv_run_database_swap(struct kv_machine *machine,
                          const Kv__Request *request,
                          struct kv_answer *answer)
 {
-    const Kv__DatabaseSwap *command = request->database_swap;
+    struct swap swap = {.machine = machine, .command = request->database_swap, .answer = answer};
     const enum kv_writer writer = machine->store.writer;
     const uint64_t n_events = machine->store.history.n_events;
-    size_t n = 0;
     int status = 0;
 
-    if (command->first != command->second) {
-        status = gather(machine, command->first, &n, answer);
-        status = status ? status : gather(machine, command->second, &n, answer);
+    if (swap.command->first != swap.command->second) {
+        status = walk_databases(&swap, true);
+        /* The keys of other protocols must not become subject to maxmemory-policy. */
+        machine->store.writer = KV_WRITER_NONE;
+        status = status ? status : walk_databases(&swap, false);
+        machine->store.writer = writer;
     }
-    /* The keys of other protocols must not become subject to maxmemory-policy. */
-    machine->store.writer = KV_WRITER_NONE;
-    for (size_t i = 0; i < n && status == 0; i++) {
-        const struct kv_record *record = machine->records[i];
-        const struct kv_record *now = kv_store_get(&machine->store, kv_record_key(record));
-
-        /* A name that both databases have is done at its first record. */
-        if (now && now->version == record->version) {
-            status = swap_key(machine, command, record, answer);
-        }
-    }
-    machine->store.writer = writer;
     if (status == 0) {
         kv_answer_done(answer, machine->store.history.n_events > n_events);
         KV_ANSWER(answer, DATABASE_SWAP, database_swap, done);

@@ -56,6 +56,35 @@ static void change_key(void)
     kv__request__free_unpacked(request, NULL);
 }
 
+static void swap_in_model(unsigned a, unsigned b)
+{
+    for (unsigned name = 0; name < NAMES; name++) {
+        const struct model of_a = keys[a][name];
+
+        keys[a][name] = keys[b][name];
+        keys[b][name] = of_a;
+    }
+}
+
+/* The second swap finds keys that the first one has written at the same revision. */
+static void swap_twice(void)
+{
+    const unsigned a = draw(DATABASES), b = draw(DATABASES);
+    const unsigned c = draw(DATABASES), d = draw(DATABASES);
+
+    EXPECT(&rig,
+           NOBODY,
+           OK,
+           "txn { then { database_swap { first: %u second: %u } } "
+           "then { database_swap { first: %u second: %u } } }",
+           a,
+           b,
+           c,
+           d);
+    swap_in_model(a, b);
+    swap_in_model(c, d);
+}
+
 static void swap(void)
 {
     const unsigned a = draw(DATABASES), b = draw(DATABASES);
@@ -70,12 +99,7 @@ static void swap(void)
            b);
     assert_int_equal(rig.rig.machine->store.state_hash, hash);
     EXPECT(&rig, NOBODY, OK, "by_redis: 1 database_swap { first: %u second: %u }", a, b);
-    for (unsigned name = 0; name < NAMES; name++) {
-        const struct model of_a = keys[a][name];
-
-        keys[a][name] = keys[b][name];
-        keys[b][name] = of_a;
-    }
+    swap_in_model(a, b);
 }
 
 static void check_key(unsigned database, unsigned name)
@@ -104,6 +128,8 @@ static void run_seed(uint64_t seed)
     for (unsigned step = 0; step < 300; step++) {
         if (draw(4) == 0) {
             swap();
+        } else if (draw(8) == 0) {
+            swap_twice();
         } else {
             change_key();
         }
