@@ -7,6 +7,7 @@
 #include "proto/shards/slot.h"
 #include "server/api/dynamodb/keeper_host.h"
 #include "server/machine/access/users.h"
+#include "server/machine/state/evict_streams.h"
 #include "server/node/shards/report.h"
 #include "server/process.h"
 
@@ -164,21 +165,37 @@ static void look_at_asks(const struct kv_node *node, struct kv_warning_list *fou
     }
 }
 
+static const char *and_others(const struct kv_dynamo_finding *finding)
+{
+    return finding->count > 1 ? " (among others)" : "";
+}
+
 static void look_at_streams(const struct kv_warnings *warnings,
                             const struct kv_dynamo_findings *tables,
                             uint64_t room_bytes,
                             struct kv_warning_list *found)
 {
+    static const char forecast[] = "at their present rate";
     const struct kv_warning_list *before = &warnings->current;
     char retention[KV_AMOUNT_TEXT_BYTES];
 
+    if (tables->evicted.count > 0) {
+        add(found,
+            STREAMS_FILL_STORE,
+            "a full store has dropped stream records of DynamoDB table %s%s within their "
+            "retention: lower dynamodb-stream-retention, or raise data-limit",
+            tables->evicted.name,
+            and_others(&tables->evicted));
+        return;
+    }
     if (tables->streamed.count == 0 ||
         tables->projected_bytes <= percent_of(room_bytes, STREAMS_END_PERCENT)) {
         return;
     }
     /* The text stays when another stream becomes the largest. */
     for (size_t i = 0; i < before->n; i++) {
-        if (before->items[i].kind == STREAMS_FILL_STORE) {
+        if (before->items[i].kind == STREAMS_FILL_STORE &&
+            strncmp(before->items[i].text, forecast, sizeof forecast - 1) == 0) {
             add(found, STREAMS_FILL_STORE, "%s", before->items[i].text);
             return;
         }
@@ -186,16 +203,12 @@ static void look_at_streams(const struct kv_warnings *warnings,
     if (tables->projected_bytes > room_bytes) {
         add(found,
             STREAMS_FILL_STORE,
-            "at their present rate, DynamoDB streams fill the store within their retention of %s; "
+            "%s, DynamoDB streams fill the store within their retention of %s; "
             "table %s has the largest: lower dynamodb-stream-retention, or raise data-limit",
+            forecast,
             kv_format_time(warnings->config->dynamodb_stream_retention_ms, retention),
             tables->streamed.name);
     }
-}
-
-static const char *and_others(const struct kv_dynamo_finding *finding)
-{
-    return finding->count > 1 ? " (among others)" : "";
 }
 
 static void look_at_tables(const struct kv_warnings *warnings,
@@ -280,6 +293,8 @@ look(struct kv_warnings *warnings, const struct kv_node *node, const struct kv_n
     /* History and the cache give way to new data. */
     const uint64_t kept_bytes =
         status->used_bytes - status->history_bytes - kv_machine_estimate_cache_bytes(machine);
+    const uint64_t evictable_bytes =
+        kv_min_u64(kept_bytes, kv_machine_evictable_stream_bytes(machine));
     struct kv_warning_list found = {0};
 
     if (status->is_data_gone) {
@@ -289,7 +304,7 @@ look(struct kv_warnings *warnings, const struct kv_node *node, const struct kv_n
             "more: save a backup before you stop it",
             warnings->config->data_dir);
     }
-    look_at_store(&warnings->current, &status->settings, kept_bytes, &found);
+    look_at_store(&warnings->current, &status->settings, kept_bytes - evictable_bytes, &found);
     look_at_memory(warnings, status, &found);
     if (status->shard.number > KV_HOME_SHARD) {
         look_at_asks(node, &found);

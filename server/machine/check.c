@@ -138,6 +138,22 @@ static void check_users(const struct kv_machine *machine)
     }
 }
 
+/* The index has only live stream keys, and their weight. */
+static void check_table_streams(const struct kv_store *store)
+{
+    uint64_t bytes = 0;
+
+    kv_tree_check_invariants(&store->table_streams);
+    for (uint64_t i = 0; i < kv_tree_count(&store->table_streams); i++) {
+        const struct kv_record *record =
+            kv_store_peek(store, kv_record_key(kv_tree_nth(&store->table_streams, i)));
+
+        KV_ASSERT(record && record->type == KV_MACHINE_TYPE_STREAM);
+        bytes += kv_weight_of(record).bytes;
+    }
+    KV_ASSERT(bytes == store->table_stream_bytes);
+}
+
 void kv_machine_check_invariants(const struct kv_machine *machine)
 {
     struct kv_tree_cursor cursor;
@@ -169,6 +185,7 @@ void kv_machine_check_invariants(const struct kv_machine *machine)
     kv_tree_check_invariants(&machine->store.moved_deadlines);
     kv_tree_check_invariants(&machine->store.fields);
     kv_tree_check_invariants(&machine->store.lease_keys);
+    check_table_streams(&machine->store);
     kv_tree_seek(&machine->store.tree, kv_slice_of(NULL, 0), &cursor);
     for (const struct kv_record *record; (record = kv_tree_cursor_get(&cursor));
          kv_tree_next(&cursor)) {

@@ -67,6 +67,7 @@ static const struct {
     {offsetof(struct kv_machine, store.moved_deadlines), move_plain},
     {offsetof(struct kv_machine, store.fields), move_plain},
     {offsetof(struct kv_machine, store.lease_keys), move_plain},
+    {offsetof(struct kv_machine, store.table_streams), move_plain},
     {offsetof(struct kv_machine, store.cache.uses), move_plain},
     {offsetof(struct kv_machine, leases.by_id), move_lease},
     {offsetof(struct kv_machine, topics.names), move_topic},

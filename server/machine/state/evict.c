@@ -7,6 +7,7 @@
 #include "common/inline.h"
 #include "common/math/min_max.h"
 #include "common/reached.h"
+#include "server/machine/state/evict_streams.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/store/shards/shards.h"
 
@@ -359,13 +360,20 @@ void kv_machine_evict_for_bytes(struct kv_machine *machine, uint64_t more, uint6
 {
     const uint64_t limit = kv_settings_data_limit(&machine->settings);
     const uint64_t held = kv_machine_held_bytes(machine) + more;
+    uint64_t needed, freed;
 
-    if (held > limit && limit != 0 && has_cache(machine) &&
-        evict(machine,
-              (struct demand){.scope = kv_machine_cache_scope(machine),
-                              .amount = kv_min_u64(held - limit, most)})) {
-        KV_REACHED("evicted-in-command");
+    if (held <= limit || limit == 0) {
+        return;
     }
+    needed = kv_min_u64(held - limit, most);
+    if (has_cache(machine) &&
+        evict(machine,
+              (struct demand){.scope = kv_machine_cache_scope(machine), .amount = needed})) {
+        KV_REACHED("evicted-in-command");
+        return;
+    }
+    freed = held - kv_min_u64(held, kv_machine_held_bytes(machine) + more);
+    kv_machine_evict_streams(machine, needed - kv_min_u64(needed, freed));
 }
 
 /* False: a quota stays exceeded. */
@@ -396,7 +404,8 @@ KV_INLINE void kv_machine_evict_for_changes(struct kv_machine *machine,
                                             const struct kv_store_point *since,
                                             uint64_t live_before)
 {
-    if (has_cache(machine) && evict_for_quotas(machine, since) &&
+    if ((has_cache(machine) ? evict_for_quotas(machine, since)
+                            : machine->store.table_stream_bytes > 0) &&
         kv_machine_live_bytes(machine) > live_before) {
         kv_machine_evict_for_bytes(machine, 0, kv_machine_live_bytes(machine) - live_before);
     }

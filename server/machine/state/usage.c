@@ -4,6 +4,7 @@
  * Spare messages of topics share that rest with history; the larger of the two is cut first. */
 #include "common/inline.h"
 #include "common/math/min_max.h"
+#include "server/machine/state/evict_streams.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/store/pack/weight.h"
 #include "server/machine/store/shards/moves.h"
@@ -108,7 +109,8 @@ bool kv_machine_is_overfull(const struct kv_machine *machine)
 {
     const uint64_t limit = kv_settings_data_limit(&machine->settings);
 
-    return limit != 0 && kv_machine_live_bytes(machine) > limit && !kv_machine_must_evict(machine);
+    return limit != 0 && kv_machine_live_bytes(machine) > limit &&
+           !kv_machine_must_evict(machine) && kv_machine_evictable_stream_bytes(machine) == 0;
 }
 
 /* Returns what the held bytes leave of a data limit. */

@@ -3,6 +3,7 @@
 #include "common/assert.h"
 #include "common/fiber.h"
 #include "common/inline.h"
+#include "proto/dynamodb/stream_keys.h"
 #include "server/machine/store/index_key.h"
 #include "server/machine/store/shards/moves.h"
 
@@ -91,9 +92,23 @@ static void count_expiring(struct kv_store *store, const struct kv_record *recor
     }
 }
 
+static KV_APART void
+note_stream(struct kv_store *store, const struct kv_record *record, enum action action)
+{
+    if (!record->is_element && kv_dynamo_is_records_key(kv_record_key(record))) {
+        const uint64_t bytes = kv_weight_of(record).bytes;
+
+        (void)act(&store->table_streams, NULL, 0, kv_record_key(record), action);
+        store->table_stream_bytes += action == ADD ? bytes : -bytes;
+    }
+}
+
 void kv_deadlines_add(struct kv_store *store, const struct kv_record *record)
 {
     kv_cache_note_live(&store->cache, record, 1);
+    if (record->type == KV_MACHINE_TYPE_STREAM) {
+        note_stream(store, record, ADD);
+    }
     if (kv_has_life(record)) {
         (void)act_on_all(store, record, ADD);
         count_expiring(store, record, 1);
@@ -103,6 +118,9 @@ void kv_deadlines_add(struct kv_store *store, const struct kv_record *record)
 void kv_deadlines_remove(struct kv_store *store, const struct kv_record *record)
 {
     kv_cache_note_live(&store->cache, record, -1);
+    if (record->type == KV_MACHINE_TYPE_STREAM) {
+        note_stream(store, record, REMOVE);
+    }
     if (kv_has_life(record)) {
         (void)act_on_all(store, record, REMOVE);
         count_expiring(store, record, -1);

@@ -6,6 +6,7 @@
  *                fields'
  *   fields       (number of the large hash, deadline, field)
  *   lease_keys   (lease, key)
+ *   table_streams  (key): of each stream key that has the name of a DynamoDB stream's records
  *
  * The deadlines of incoming keys lie in moved_deadlines instead, where expiry does not see them.
  * After the move it sees both trees, until they are merged (shards/moves.h).

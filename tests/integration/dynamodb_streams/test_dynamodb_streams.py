@@ -365,7 +365,7 @@ def test_a_destroyed_stream_can_be_replaced(db, table, stream):
 def test_a_full_store_lets_a_stream_close(db, table, stream):
     other = db.create(with_stream())
     table.put(p="a")
-    with setting(db, "data-limit", 1, 0):
+    with setting(db, "stream-eviction", 0, 1), setting(db, "data-limit", 1, 0):
         table.refuses(FULL, "PutItem", stream.records_key, Item=item(p="b"))
         table.call("UpdateTable", **WITHOUT_STREAM)
         delete_table(other)

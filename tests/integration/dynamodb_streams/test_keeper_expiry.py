@@ -140,6 +140,7 @@ def test_items_expire_in_a_full_store(alone, limit):
         tables[-1].put(p=p, ends=soon, v="x" * size)
     switch(tables[-1], WITHOUT_STREAM)
     switch(tables[-1], with_stream())
+    assert alone.kvctl("config", "set", "stream-eviction", "0").returncode == 0
     assert alone.kvctl(*limit).returncode == 0
     for table in tables:
         wait_for_items(table, 0)

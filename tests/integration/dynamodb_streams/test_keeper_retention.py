@@ -1,4 +1,4 @@
-"""The keeper deletes the records that are older than dynamodb-stream-retention."""
+"""The keeper deletes records after dynamodb-stream-retention, and a full store before that."""
 
 import os
 import time
@@ -8,7 +8,8 @@ import pytest
 from dynamo import Dynamo, item
 from dynamo_cases import delete_table, set_ttl, stored
 from dynamo_streams import WITHOUT_STREAM, Stream, changes, number, with_stream
-from kvcluster import Cluster, kv, wait_until
+from kvcluster import MIB, WITH_REDIS, Cluster, kv, wait_until
+from troubles import shown
 
 SHORT = "--dynamodb-stream-retention=1s"
 FULL, TRIMMED = "ItemCollectionSizeLimitExceededException", "TrimmedDataAccessException"
@@ -89,11 +90,47 @@ def test_closed_streams_are_deleted(node):
 def test_a_shorter_retention_frees_a_full_store(node, limit):
     table = node.connect(Dynamo).create(with_stream())
     table.fill(item(p=str(i % 25), v=os.urandom(200)) for i in range(5000))
+    assert node.kvctl("config", "set", "stream-eviction", "0").returncode == 0
     assert node.kvctl(*limit).returncode == node.kvctl("protect", "dynamodb/").returncode == 0
     table.refuses(FULL, "PutItem", Stream.of(table).records_key, Item=item(p="a"))
     restart(table, node, SHORT)
     wait_until(lambda: table.ask("PutItem", Item=item(p="a")).status == 200, "there is room")
     assert len(table.items()) == 26
+
+
+def rewrite(table, versions):
+    """Each version of the 25 items adds records of 50 KB."""
+    for version in versions:
+        table.fill(item(p=str(i), n=version, v=os.urandom(750)) for i in range(25))
+
+
+def test_a_full_store_drops_the_oldest_records(tmp_path):
+    with Cluster(tmp_path, options=[WITH_REDIS]) as cluster:
+        node = cluster.followers()[0]
+        assert node.kvctl("config", "set", "data-limit", "1MiB").returncode == 0
+        db = node.connect(Dynamo)
+        table, deleted = db.create(with_stream()), db.create(with_stream())
+        stream, closed = Stream.of(table), Stream.of(deleted)
+        rewrite(table, range(1))
+        behind, first = stream.iterator(), number(stream.records()[0])
+        rewrite(deleted, range(10))
+        delete_table(deleted)
+        rewrite(table, range(1, 12))
+        assert len(stream.records(behind)) == 12 * 25 and 0 < len(closed.records()) < 10 * 25
+
+        rewrite(table, range(12, 40))
+        assert closed.records() == []
+        stream.refuses(TRIMMED, "GetRecords", "a full store", ShardIterator=behind)
+        stream.refuses(TRIMMED, "GetShardIterator", **stream.place("AT_SEQUENCE_NUMBER", first))
+        versions = [int(new["n"]["N"]) for _, _, new in changes(stream.records())]
+        assert len(versions) > 400 and versions == sorted(list(range(40)) * 25)[-len(versions):]
+        wait_until(lambda: all("has dropped" in shown(one).get("streams-fill-store", "")
+                               for one in cluster.nodes.values()), "each node warns")
+        assert list(shown(node)) == ["streams-fill-store"]
+
+        with node.redis() as client:
+            assert client.call("SET", "a", os.urandom(MIB // 2)) == b"+OK\r\n"
+            assert client.call("SET", "b", os.urandom(MIB // 2)).startswith(b"-OOM")
 
 
 def test_the_keeper_needs_no_user_and_leaves_no_audit_line(node, tmp_path):

@@ -146,6 +146,9 @@ static void visit_stream(struct round *round, struct kv_dynamo_stream *stream)
 
     round->findings.stream_bytes += bytes;
     note(&round->findings.streamed, stream->table_name, bytes);
+    if (kv_dynamo_lacks_records(round->task, stream)) {
+        note(&round->findings.evicted, stream->table_name, 0);
+    }
     if (may_write(round->task)) {
         kv_dynamo_trim(round->task, stream);
     }

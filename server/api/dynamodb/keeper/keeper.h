@@ -22,6 +22,7 @@ struct kv_dynamo_findings {
     struct kv_dynamo_finding encrypted;   /* ask for encryption; names the last changed one */
     struct kv_dynamo_finding unprotected; /* have deletion protection, and no protected prefix */
     struct kv_dynamo_finding streamed;    /* names the table with the largest stream */
+    struct kv_dynamo_finding evicted;     /* have lost records to a full store */
     uint64_t stream_bytes;                /* of all records */
     uint64_t projected_bytes;             /* the same after one retention at the present rate */
     char failure[KV_ERROR_MESSAGE_SIZE];  /* the last one of the round, or "" */

@@ -29,12 +29,24 @@ void kv_dynamo_trim(struct kv_dynamo_task *task, struct kv_dynamo_stream *stream
         kv_dynamo_txn_delete(&write, stream->records_key);
     } else if (read.results[1].count > 0) {
         stream->horizon = read.results[1].ids[0];
+        stream->is_evicted = false;
         kv_dynamo_txn_trim(&write, stream->records_key, stream->horizon);
         kv_dynamo_txn_put_head(&write, stream);
     }
     if (write.writes) {
         kv_dynamo_txn_run(&write);
     }
+}
+
+bool kv_dynamo_lacks_records(struct kv_dynamo_task *task, struct kv_dynamo_stream *stream)
+{
+    struct kv_dynamo_txn read = {.task = task};
+
+    kv_dynamo_txn_get(&read, stream->head_key);
+    return kv_dynamo_txn_run(&read) && kv_dynamo_take_head(stream, read.results[0].rows) &&
+           stream->is_evicted &&
+           stream->horizon.ms + task->service->options.stream_retention_ms >
+               kv_dynamo_unix_ms(task);
 }
 
 uint64_t kv_dynamo_meter_stream(struct kv_dynamo_task *task, const struct kv_dynamo_stream *stream)

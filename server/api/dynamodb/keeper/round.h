@@ -25,6 +25,9 @@ bool kv_dynamo_expire(struct kv_dynamo_task *task, const struct kv_dynamo_table 
 /* --- retention.c --- */
 /* Deletes the records that are older than the retention, or the stream if it closed before that. */
 void kv_dynamo_trim(struct kv_dynamo_task *task, struct kv_dynamo_stream *stream);
+/* Reads the head, and tells whether a full store has dropped a record that is within the retention.
+ */
+bool kv_dynamo_lacks_records(struct kv_dynamo_task *task, struct kv_dynamo_stream *stream);
 /* Adds a stream to its meter. Returns the bytes of its records. */
 uint64_t kv_dynamo_meter_stream(struct kv_dynamo_task *task, const struct kv_dynamo_stream *stream);
 /* Reads the meters after a complete round. Returns the bytes that a retention adds at that rate. */

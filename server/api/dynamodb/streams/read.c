@@ -247,9 +247,11 @@ static bool check_horizon(struct kv_dynamo_work *work, const struct kv_dynamo_it
     return stream->horizon.ms == 0 || kv_dynamo_is_before(stream->horizon, iterator->next) ||
            kv_dynamo_fail(work,
                           KV_DYNAMO_TRIMMED,
-                          "The next records of table %.*s were older than "
-                          "dynamodb-stream-retention, and are trimmed: continue from TRIM_HORIZON",
-                          KV_DYNAMO_SHOW(stream->table_name));
+                          "The next records of table %.*s %s, and are trimmed: continue from "
+                          "TRIM_HORIZON",
+                          KV_DYNAMO_SHOW(stream->table_name),
+                          stream->is_evicted ? "gave way to writes in a full store"
+                                             : "were older than dynamodb-stream-retention");
 }
 
 void kv_dynamo_get_iterator(struct kv_dynamo_task *task)

@@ -5,17 +5,6 @@ enum { ARN_BYTES = 1024 };
 const char *const kv_dynamo_views[] = {
     "KEYS_ONLY", "NEW_IMAGE", "OLD_IMAGE", "NEW_AND_OLD_IMAGES", NULL};
 
-bool kv_dynamo_is_label(struct kv_slice text)
-{
-    static const uint8_t form[] = "0000-00-00T00:00:00.000";
-    bool is_label = text.size == KV_DYNAMO_LABEL_BYTES;
-
-    for (size_t i = 0; is_label && i < text.size; i++) {
-        is_label = form[i] == (text.data[i] >= '0' && text.data[i] <= '9' ? '0' : text.data[i]);
-    }
-    return is_label;
-}
-
 struct kv_dynamo_specification kv_dynamo_specification_read(struct kv_dynamo_work *work,
                                                             struct kv_dynamo_list object,
                                                             bool is_stored)

@@ -2,10 +2,8 @@
 #ifndef KV_DYNAMO_SPECIFICATION_H
 #define KV_DYNAMO_SPECIFICATION_H
 
+#include "proto/dynamodb/stream_keys.h"
 #include "server/api/dynamodb/documents/json.h"
-
-/* A label is the time of a stream's creation: 2027-01-02T08:19:38.123. */
-enum { KV_DYNAMO_LABEL_BYTES = 23 };
 
 /* The images of a record, as bits. */
 enum kv_dynamo_view {
@@ -22,8 +20,6 @@ struct kv_dynamo_specification {
     enum kv_dynamo_view view;
     bool is_open;
 };
-
-bool kv_dynamo_is_label(struct kv_slice text);
 
 /* Reads a CreateTable request, or a stored definition. Only the latter has a label. */
 struct kv_dynamo_specification kv_dynamo_specification_read(struct kv_dynamo_work *work,

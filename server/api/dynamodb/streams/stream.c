@@ -5,17 +5,6 @@
 #include <string.h>
 #include <time.h>
 
-/* The value of a head. The names of the key attributes come last. */
-enum {
-    CREATED_AT = 0,
-    CLOSED_AT = 8,
-    HORIZON_MS_AT = 16,
-    HORIZON_SEQUENCE_AT = 24,
-    VIEW_AT = 32,
-    FIRST_NAME_SIZE_AT = 33,
-    NAMES_AT = 34,
-};
-
 /* ---------------------------------------------------------------- keys */
 
 static struct kv_slice streams_prefix(struct kv_dynamo_task *task, struct kv_slice table_name)
@@ -106,17 +95,22 @@ bool kv_dynamo_take_head(struct kv_dynamo_stream *stream, const struct kv_dynamo
     const uint8_t *head = row->value.data;
 
     stream->revision = row->revision;
-    if (row->value.size < NAMES_AT || head[VIEW_AT] > KV_DYNAMO_BOTH_IMAGES ||
-        head[FIRST_NAME_SIZE_AT] == 0 || head[FIRST_NAME_SIZE_AT] > row->value.size - NAMES_AT) {
+    if (row->value.size < KV_DYNAMO_HEAD_NAMES_AT ||
+        (head[KV_DYNAMO_HEAD_VIEW_AT] & ~KV_DYNAMO_HEAD_EVICTED) > KV_DYNAMO_BOTH_IMAGES ||
+        head[KV_DYNAMO_HEAD_FIRST_NAME_SIZE_AT] == 0 ||
+        head[KV_DYNAMO_HEAD_FIRST_NAME_SIZE_AT] > row->value.size - KV_DYNAMO_HEAD_NAMES_AT) {
         return false;
     }
-    stream->created_ms = kv_get_u64_be(head + CREATED_AT);
-    stream->closed_ms = kv_get_u64_be(head + CLOSED_AT);
-    stream->horizon.ms = kv_get_u64_be(head + HORIZON_MS_AT);
-    stream->horizon.sequence = kv_get_u64_be(head + HORIZON_SEQUENCE_AT);
-    stream->view = head[VIEW_AT];
-    stream->key_names[0] = kv_slice_of(head + NAMES_AT, head[FIRST_NAME_SIZE_AT]);
-    stream->key_names[1] = kv_slice_after(row->value, NAMES_AT + stream->key_names[0].size);
+    stream->created_ms = kv_get_u64_be(head + KV_DYNAMO_HEAD_CREATED_AT);
+    stream->closed_ms = kv_get_u64_be(head + KV_DYNAMO_HEAD_CLOSED_AT);
+    stream->horizon.ms = kv_get_u64_be(head + KV_DYNAMO_HEAD_HORIZON_MS_AT);
+    stream->horizon.sequence = kv_get_u64_be(head + KV_DYNAMO_HEAD_HORIZON_SEQUENCE_AT);
+    stream->view = head[KV_DYNAMO_HEAD_VIEW_AT] & ~KV_DYNAMO_HEAD_EVICTED;
+    stream->is_evicted = head[KV_DYNAMO_HEAD_VIEW_AT] & KV_DYNAMO_HEAD_EVICTED;
+    stream->key_names[0] =
+        kv_slice_of(head + KV_DYNAMO_HEAD_NAMES_AT, head[KV_DYNAMO_HEAD_FIRST_NAME_SIZE_AT]);
+    stream->key_names[1] =
+        kv_slice_after(row->value, KV_DYNAMO_HEAD_NAMES_AT + stream->key_names[0].size);
     return true;
 }
 
@@ -124,14 +118,15 @@ void kv_dynamo_txn_put_head(struct kv_dynamo_txn *txn, const struct kv_dynamo_st
 {
     struct kv_dynamo_work *work = &txn->task->work;
     const struct kv_slice names = kv_dynamo_join(work, stream->key_names[0], stream->key_names[1]);
-    uint8_t head[NAMES_AT];
+    uint8_t head[KV_DYNAMO_HEAD_NAMES_AT];
 
-    kv_put_u64_be(head + CREATED_AT, stream->created_ms);
-    kv_put_u64_be(head + CLOSED_AT, stream->closed_ms);
-    kv_put_u64_be(head + HORIZON_MS_AT, stream->horizon.ms);
-    kv_put_u64_be(head + HORIZON_SEQUENCE_AT, stream->horizon.sequence);
-    head[VIEW_AT] = (uint8_t)stream->view;
-    head[FIRST_NAME_SIZE_AT] = (uint8_t)stream->key_names[0].size;
+    kv_put_u64_be(head + KV_DYNAMO_HEAD_CREATED_AT, stream->created_ms);
+    kv_put_u64_be(head + KV_DYNAMO_HEAD_CLOSED_AT, stream->closed_ms);
+    kv_put_u64_be(head + KV_DYNAMO_HEAD_HORIZON_MS_AT, stream->horizon.ms);
+    kv_put_u64_be(head + KV_DYNAMO_HEAD_HORIZON_SEQUENCE_AT, stream->horizon.sequence);
+    head[KV_DYNAMO_HEAD_VIEW_AT] =
+        (uint8_t)(stream->view | (stream->is_evicted ? KV_DYNAMO_HEAD_EVICTED : 0));
+    head[KV_DYNAMO_HEAD_FIRST_NAME_SIZE_AT] = (uint8_t)stream->key_names[0].size;
     kv_dynamo_txn_if_unchanged(txn, stream->head_key, stream->revision);
     kv_dynamo_txn_put(
         txn, stream->head_key, kv_dynamo_join(work, kv_slice_of(head, sizeof head), names), 0);

@@ -15,6 +15,7 @@ struct kv_dynamo_stream {
     struct kv_slice key_names[2];   /* the second is empty without a sort key */
     uint64_t created_ms, closed_ms; /* Unix times; closed_ms 0: the stream is open */
     struct kv_dynamo_id horizon;    /* the last trimmed record; zeros: none */
+    bool is_evicted;                /* a full store has dropped that record */
 };
 
 /* --- stream.c --- */
