@@ -36,7 +36,8 @@
 #define KV_REDIS_COMMANDS_MAX 448u        /* rows of the table, which are counted one by one */
 #define KV_REDIS_ERROR_WORDS_MAX 32u      /* kinds of errors that INFO counts; kvd has fewer */
 #define KV_REDIS_SPIKES_MAX 160u          /* of LATENCY HISTORY, as in redis */
-#define KV_REDIS_LCS_STEPS_MAX 10000000u  /* the product of the two lengths: 20 ms and 20 MB */
+#define KV_REDIS_LCS_CELLS_MAX (1u << 27) /* the product of the lengths, as in redis: 17 MB */
+#define KV_REDIS_LCS_STEPS_MAX 10000000u  /* the same in a script, before version 13 */
 #define KV_REDIS_ADDRESS_BYTES 64u        /* [IPv6%scope]:port */
 #define KV_REDIS_SETTING_BYTES_MAX 1024u  /* a value that CONFIG SET has given */
 #define KV_REDIS_MONITOR_LINE_BYTES 4096u /* a longer command is cut: MONITOR is for people */

@@ -1,13 +1,17 @@
-/* LCS: the longest common subsequence of two strings, by the table of Wagner and Fischer. */
+/* LCS: the longest common subsequence of two strings. The table of Wagner and Fischer is kept as
+ * one bit for each cell (Hyyro, "Bit-parallel LCS-length computation revisited", 2004). */
 #include "proto/redis/command.h"
 
 #include "common/assert.h"
 #include "common/fiber.h"
+#include "common/math/min_max.h"
+#include "proto/gates.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-enum { CELLS_PER_STEP = 512 };
+enum { WORD_BITS = 64, WORDS_PER_STEP = 256, ROWS_MAX = 1 << 14, SCRIPT_CELL_BYTES = 2 };
+_Static_assert(KV_REDIS_LCS_CELLS_MAX / ROWS_MAX < ROWS_MAX, "the shorter string fits the rows");
 
 struct options {
     bool wants_length, wants_matches, wants_match_lengths;
@@ -19,11 +23,14 @@ struct match {
     size_t in_a, in_b, size;
 };
 
+/* A row for each byte of the shorter string, and a column for each byte of the longer one. */
 struct table {
     ProtobufCBinaryData a, b;
-    uint16_t *lengths; /* for each pair of prefixes */
+    bool is_a_longer;
+    size_t n_rows;
+    uint64_t *grows; /* see grows_with_b(); the first 64 columns of all rows, then the next 64 */
+    int64_t length;  /* of the subsequence */
 };
-_Static_assert(KV_REDIS_LCS_STEPS_MAX / UINT16_MAX < UINT16_MAX, "the shorter string fits a cell");
 
 static bool read_options(struct kv_redis_call *call, struct options *options)
 {
@@ -71,25 +78,49 @@ void kv_redis_translate_lcs(struct kv_redis_call *call)
     }
 }
 
-static uint16_t *cell(const struct table *table, size_t i, size_t k)
+/* Tells whether the length for these prefixes exceeds the length without the last byte of b's. */
+static bool grows_with_b(const struct table *table, size_t in_a, size_t in_b)
 {
-    return &table->lengths[i * (table->b.len + 1) + k];
+    const size_t row = (table->is_a_longer ? in_b : in_a) - 1;
+    const size_t column = (table->is_a_longer ? in_a : in_b) - 1;
+
+    return table->grows[column / WORD_BITS * table->n_rows + row] >> column % WORD_BITS & 1;
 }
 
-static void fill(const struct table *table)
+/* Computes 64 columns at a time. A bit of `flat` is 0 where the length grows from one column to the
+ * next. The sum carries where it grows from one row to the next. */
+static void fill(struct table *table)
 {
-    for (size_t i = 0; i < table->a.len; i++) {
-        const uint16_t *above = cell(table, i, 0);
-        uint16_t *row = cell(table, i + 1, 0);
+    const ProtobufCBinaryData rows = table->is_a_longer ? table->b : table->a;
+    const ProtobufCBinaryData columns = table->is_a_longer ? table->a : table->b;
+    uint64_t places[UINT8_MAX + 1] = {0}; /* of each byte among the 64 columns */
+    uint64_t *grows = table->grows;
+    uint8_t carries[ROWS_MAX];
 
-        for (size_t k = 0; k < table->b.len; k++) {
-            const uint16_t longer = above[k + 1] > row[k] ? above[k + 1] : row[k];
+    memset(carries, 0, rows.len);
+    for (size_t first = 0; first < columns.len && rows.len > 0; first += WORD_BITS) {
+        const size_t n = kv_min_size(WORD_BITS, columns.len - first);
+        uint64_t flat = UINT64_MAX;
 
-            if (k % CELLS_PER_STEP == 0) {
-                kv_fiber_step();
-            }
-            row[k + 1] = table->a.data[i] == table->b.data[k] ? (uint16_t)(above[k] + 1) : longer;
+        kv_fiber_step_by(1 + rows.len / WORDS_PER_STEP);
+        for (size_t i = 0; i < n; i++) {
+            places[columns.data[first + i]] |= UINT64_C(1) << i;
         }
+        for (size_t row = 0; row < rows.len; row++) {
+            const uint64_t matched = flat & places[rows.data[row]];
+            const uint64_t sum = flat + matched + carries[row];
+            const uint64_t carried = matched | (flat & ~sum);
+
+            carries[row] = (uint8_t)(carried >> (WORD_BITS - 1));
+            flat = sum | (flat & ~matched);
+            *grows++ = table->is_a_longer ? carried : ~flat;
+        }
+        for (size_t i = 0; i < n; i++) {
+            places[columns.data[first + i]] = 0;
+        }
+    }
+    for (size_t row = 0; row < rows.len; row++) {
+        table->length += carries[row];
     }
 }
 
@@ -99,13 +130,14 @@ static bool previous_match(const struct table *table, struct match *match)
     size_t i = match->in_a, k = match->in_b, size = 0;
 
     while (i > 0 && k > 0) {
+        kv_fiber_step();
         if (table->a.data[i - 1] == table->b.data[k - 1]) {
             i--;
             k--;
             size++;
         } else if (size > 0) {
             break;
-        } else if (*cell(table, i - 1, k) > *cell(table, i, k - 1)) {
+        } else if (grows_with_b(table, i, k)) {
             i--;
         } else {
             k--;
@@ -145,13 +177,13 @@ write_matches(const struct table *table, const struct options *options, struct k
         }
     }
     kv_redis_write_string(out, "len");
-    kv_redis_write_integer(out, *cell(table, end.in_a, end.in_b));
+    kv_redis_write_integer(out, table->length);
 }
 
 static void write_subsequence(const struct table *table, struct kv_redis_out *out)
 {
     struct match match = {table->a.len, table->b.len, 0};
-    uint8_t text[UINT16_MAX];
+    uint8_t text[ROWS_MAX];
     size_t at = sizeof text;
 
     while (previous_match(table, &match)) {
@@ -161,13 +193,45 @@ static void write_subsequence(const struct table *table, struct kv_redis_out *ou
     kv_redis_write_bulk(out, kv_slice_of(text + at, sizeof text - at));
 }
 
-/* An absent key is an empty string. */
-static bool read_string(const Kv__Reply *reply, ProtobufCBinaryData *ret_string)
+/* An absent key is an empty string. False: it is answered. */
+static bool read_string(const struct kv_redis_call *call,
+                        const Kv__Reply *reply,
+                        ProtobufCBinaryData *ret_string,
+                        struct kv_redis_out *out)
 {
     if (reply->code == KV__CODE__OK && reply->get->kv) {
         *ret_string = reply->get->kv->value;
+    } else if (reply->code == KV__CODE__TOO_LARGE &&
+               !kv_redis_is_before(call, KV_SINCE_WHOLE_MULTI)) {
+        kv_redis_write_failure(call, reply, out);
+    } else if (reply->code != KV__CODE__OK && reply->code != KV__CODE__NOT_FOUND) {
+        kv_redis_write_error(out, "ERR The specified keys must contain string values");
     }
     return reply->code == KV__CODE__OK || reply->code == KV__CODE__NOT_FOUND;
+}
+
+/* A script pays a step and two bytes for each cell. False: it is answered, or lacks room. */
+static bool admit(const struct kv_redis_call *call, uint64_t n_cells, struct kv_redis_out *out)
+{
+    if (kv_redis_is_before(call, KV_SINCE_WHOLE_MULTI) &&
+        n_cells > KV_REDIS_LCS_STEPS_MAX - out->steps) {
+        kv_redis_write_error(
+            out,
+            "ERR String too long for LCS: the product of the lengths is at most %u",
+            KV_REDIS_LCS_STEPS_MAX);
+        return false;
+    }
+    if (n_cells > KV_REDIS_LCS_CELLS_MAX) {
+        kv_redis_write_error(
+            out, "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len");
+        return false;
+    }
+    if (out->room_bytes > 0 && n_cells * SCRIPT_CELL_BYTES > out->room_bytes) {
+        out->lacks_room = true;
+        return false;
+    }
+    out->steps += n_cells;
+    return true;
 }
 
 void kv_redis_render_lcs(const struct kv_redis_call *call,
@@ -176,31 +240,21 @@ void kv_redis_render_lcs(const struct kv_redis_call *call,
 {
     const struct options *options = call->memo;
     struct table table = {0};
-    uint64_t steps;
+    size_t n_words;
 
-    if (!read_string(reply->txn->replies[0], &table.a) ||
-        !read_string(reply->txn->replies[1], &table.b)) {
-        kv_redis_write_error(out, "ERR The specified keys must contain string values");
+    if (!read_string(call, reply->txn->replies[0], &table.a, out) ||
+        !read_string(call, reply->txn->replies[1], &table.b, out) ||
+        !admit(call, (uint64_t)(table.a.len + 1) * (table.b.len + 1), out)) {
         return;
     }
-    steps = (uint64_t)(table.a.len + 1) * (table.b.len + 1);
-    if (steps > KV_REDIS_LCS_STEPS_MAX - out->steps) {
-        kv_redis_write_error(
-            out,
-            "ERR String too long for LCS: the product of the lengths is at most %u",
-            KV_REDIS_LCS_STEPS_MAX);
-        return;
-    }
-    if (out->room_bytes > 0 && steps * sizeof *table.lengths > out->room_bytes) {
-        out->lacks_room = true;
-        return;
-    }
-    out->steps += steps;
-    table.lengths = calloc(steps, sizeof *table.lengths);
-    if (!table.lengths && call->host->is_of_machine) {
+    table.is_a_longer = table.a.len > table.b.len;
+    table.n_rows = kv_min_size(table.a.len, table.b.len);
+    n_words = table.n_rows * (kv_max_size(table.a.len, table.b.len) / WORD_BITS + 1);
+    table.grows = malloc((n_words + 1) * sizeof *table.grows);
+    if (!table.grows && call->host->is_of_machine) {
         kv_out_of_memory("a call of a script");
     }
-    if (!table.lengths) {
+    if (!table.grows) {
         kv_redis_write_error(out, "ERR the server has no memory for LCS");
         return;
     }
@@ -208,9 +262,9 @@ void kv_redis_render_lcs(const struct kv_redis_call *call,
     if (options->wants_matches) {
         write_matches(&table, options, out);
     } else if (options->wants_length) {
-        kv_redis_write_integer(out, *cell(&table, table.a.len, table.b.len));
+        kv_redis_write_integer(out, table.length);
     } else {
         write_subsequence(&table, out);
     }
-    free(table.lengths);
+    free(table.grows);
 }

@@ -115,7 +115,7 @@ def test_lcs_is_that_of_redis(redis: str, kvd: tuple[str, int], protocol: int) -
     commands = [["RPUSH", "lcs:list", "x"], ["LCS", "lcs:list", "lcs:a"], ["INCR", "lcs:n"],
                 ["MULTI"], ["LCS", "lcs:n", "lcs:n"], ["DEL", "lcs:n", "lcs:list"], ["EXEC"]]
     for _ in range(300):
-        text = "".join(r.choices("abc", k=r.randrange(20)))
+        text = "".join(r.choices("abc", k=r.randrange(r.choice([20, 200]))))
         commands += [["SET", r.choice(["lcs:a", "lcs:b"]), text],
                      ["LCS", "lcs:a", "lcs:b", *r.choice(options).split()]]
     with Resp(redis) as theirs, Resp(kvd) as ours:
@@ -123,8 +123,13 @@ def test_lcs_is_that_of_redis(redis: str, kvd: tuple[str, int], protocol: int) -
             side.call("HELLO", protocol)
         for words in commands:
             assert ours.call(*words) == theirs.call(*words), words
-        ours.call("SET", "lcs:long", "x" * 4000)
-        assert b"at most 10000000" in ours.call("LCS", "lcs:long", "lcs:long")
+        # The longest strings that Redis takes, and longer ones.
+        for sizes in (11584, 11584), (3, 500_000), (500_000, 3), (11585, 11585):
+            texts = ["".join(r.choices("abcd", k=size)) for size in sizes]
+            for side in (theirs, ours):
+                side.call("MSET", "lcs:a", texts[0], "lcs:b", texts[1])
+            words = ["LCS", "lcs:a", "lcs:b", "IDX"]
+            assert ours.call(*words) == theirs.call(*words), sizes
 
 
 def test_the_node_is_the_master_of_every_sentinel_and_slot(
