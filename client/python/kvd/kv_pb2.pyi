@@ -4170,7 +4170,7 @@ class TtlResult(_message.Message):
     def __init__(self, remaining_ms: _Optional[int] = ..., lease_id: _Optional[int] = ..., until_ms: _Optional[int] = ...) -> None: ...
 
 class Txn(_message.Message):
-    __slots__ = ["compares", "compares_first", "compressed", "each_alone", "is_group", "otherwise", "reply_limit", "then"]
+    __slots__ = ["compares", "compares_first", "compressed", "each_alone", "is_group", "otherwise", "reply_limit", "then", "whole_ranges"]
     COMPARES_FIELD_NUMBER: _ClassVar[int]
     COMPARES_FIRST_FIELD_NUMBER: _ClassVar[int]
     COMPRESSED_FIELD_NUMBER: _ClassVar[int]
@@ -4179,6 +4179,7 @@ class Txn(_message.Message):
     OTHERWISE_FIELD_NUMBER: _ClassVar[int]
     REPLY_LIMIT_FIELD_NUMBER: _ClassVar[int]
     THEN_FIELD_NUMBER: _ClassVar[int]
+    WHOLE_RANGES_FIELD_NUMBER: _ClassVar[int]
     compares: _containers.RepeatedCompositeFieldContainer[Compare]
     compares_first: bool
     compressed: _containers.RepeatedScalarFieldContainer[bytes]
@@ -4187,7 +4188,8 @@ class Txn(_message.Message):
     otherwise: _containers.RepeatedCompositeFieldContainer[Request]
     reply_limit: int
     then: _containers.RepeatedCompositeFieldContainer[Request]
-    def __init__(self, compares: _Optional[_Iterable[_Union[Compare, _Mapping]]] = ..., then: _Optional[_Iterable[_Union[Request, _Mapping]]] = ..., otherwise: _Optional[_Iterable[_Union[Request, _Mapping]]] = ..., each_alone: _Optional[bool] = ..., reply_limit: _Optional[int] = ..., compares_first: _Optional[bool] = ..., is_group: _Optional[bool] = ..., compressed: _Optional[_Iterable[bytes]] = ...) -> None: ...
+    whole_ranges: bool
+    def __init__(self, compares: _Optional[_Iterable[_Union[Compare, _Mapping]]] = ..., then: _Optional[_Iterable[_Union[Request, _Mapping]]] = ..., otherwise: _Optional[_Iterable[_Union[Request, _Mapping]]] = ..., each_alone: _Optional[bool] = ..., reply_limit: _Optional[int] = ..., compares_first: _Optional[bool] = ..., is_group: _Optional[bool] = ..., compressed: _Optional[_Iterable[bytes]] = ..., whole_ranges: _Optional[bool] = ...) -> None: ...
 
 class TxnResult(_message.Message):
     __slots__ = ["replies", "succeeded"]

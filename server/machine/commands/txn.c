@@ -210,6 +210,7 @@ static int run_branch(struct kv_machine *machine,
 struct step {
     const Kv__Request *request;
     const struct plan *plan; /* of a transaction whose compares are evaluated; else NULL */
+    bool needs_whole_range;
 };
 
 /* For the replies of a transaction's operations. */
@@ -257,6 +258,26 @@ static bool is_exhausted(const struct kv_machine *machine)
            (machine->reading || kv_machine_version(machine) >= 11);
 }
 
+/* Txn.whole_ranges. The writes of the transaction may remove the keys that the page lacks. */
+static int check_whole_range(const struct kv_machine *machine,
+                             const Kv__Request *operation,
+                             struct kv_answer *answer)
+{
+    const Kv__RangeResult *page = answer->reply.range;
+
+    if (machine->reading || answer->reply.result_case != KV__REPLY__RESULT_RANGE || !page->more ||
+        operation->range->count_only ||
+        (operation->range->limit > 0 && page->n_kvs >= operation->range->limit)) {
+        return 0;
+    }
+    answer->refusal.hint.limit = (char *)(uintptr_t) "range-page";
+    answer->refusal.hint.limit_value = page->n_kvs;
+    return kv_error_set(&answer->refusal.error,
+                        KV_TOO_LARGE,
+                        "one page holds only %zu keys of the range: read that range by itself",
+                        page->n_kvs);
+}
+
 /* One command on the machine as it is now. Its answer has memory of its own: those of other
  * operations are still needed. */
 static int run_operation(struct kv_machine *machine,
@@ -279,6 +300,9 @@ static int run_operation(struct kv_machine *machine,
     machine->store.counts_lookups = false;
     /* A read may come between two writes of an entry, on one node alone. */
     machine->operation += !machine->reading;
+    if (status == 0 && step->needs_whole_range) {
+        status = check_whole_range(machine, operation, answer);
+    }
     if (status == 0) {
         kv_notices_name(machine, operation, &answer->reply);
         status = kv_machine_work(machine, 1, answer);
@@ -437,7 +461,8 @@ static int run_branch(struct kv_machine *machine,
     for (size_t i = 0; i < result->n_replies; i++) {
         const bool is_planned =
             plan->nested && operations[i]->command_case == KV__REQUEST__COMMAND_TXN;
-        const struct step step = {operations[i], is_planned ? &plan->nested[i] : NULL};
+        const struct step step = {
+            operations[i], is_planned ? &plan->nested[i] : NULL, txn->whole_ranges};
         const uint64_t left_bytes = room.left_bytes;
         int status;
 

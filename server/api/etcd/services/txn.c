@@ -5,8 +5,10 @@
 #include "common/limits.h"
 #include "common/math/min_max.h"
 #include "proto/bytes.h"
+#include "proto/gates.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 enum { INLINE_STEPS = 16, LANE_BITS = 16 };
 
@@ -336,6 +338,7 @@ build_txn(struct builder *builder, const Etcd__TxnRequest *from, struct place pl
 
     *to = (Kv__Txn)KV__TXN__INIT;
     place.path |= (uint64_t)builder->step_count << (shift + 1);
+    to->whole_ranges = builder->call->context->machine_version >= KV_SINCE_WHOLE_MULTI;
     to->n_then = from->n_success;
     to->then = build_branch(builder, from->success, from->n_success, place);
     if (to->then == NULL) {
@@ -418,11 +421,11 @@ static bool answer_txn(struct kv_net_call *call,
                        Etcd__TxnResponse *ret_response);
 
 /* The state that the range has seen may be gone, so it has no second page. */
-static bool fail_partial(struct kv_net_call *call)
+static bool fail_partial(struct kv_net_call *call, bool was_applied)
 {
     kv_call_end(call,
                 KV_GRPC_RESOURCE_EXHAUSTED,
-                KV_CALL_STATE(call, struct txn)->has_write
+                was_applied
                     ? "kvd: the transaction was applied, but a range in it exceeds the setting "
                       "reply-limit; read that range by itself"
                     : "kvd: a range in the transaction exceeds the setting reply-limit; read that "
@@ -443,7 +446,7 @@ answer_operation(struct kv_net_call *call, uint32_t step, const Kv__Reply *reply
     switch (reply->result_case) {
     case KV__REPLY__RESULT_RANGE:
         is_done = kv_etcd_range_is_partial(plan, reply->range, reply->range->n_kvs)
-                      ? fail_partial(call)
+                      ? fail_partial(call, KV_CALL_STATE(call, struct txn)->has_write)
                       : kv_etcd_range_response(call, plan, reply->range, &to->range);
         to->range.header = &to->header;
         to->op.response_case = ETCD__RESPONSE_OP__RESPONSE_RESPONSE_RANGE;
@@ -503,6 +506,10 @@ void kv_etcd_txn_reply(struct kv_net_call *call, uint64_t tag, const Kv__Reply *
     Etcd__TxnResponse response;
 
     (void)tag;
+    if (reply->hint != NULL && strcmp(reply->hint->limit, "range-page") == 0) {
+        (void)fail_partial(call, false);
+        return;
+    }
     if (!kv_etcd_put_failed(call, reply, KV_CALL_STATE(call, struct txn)->has_lease) &&
         answer_txn(call, 0, reply->txn, &response)) {
         response.header = &header;

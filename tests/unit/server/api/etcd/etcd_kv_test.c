@@ -1,5 +1,6 @@
 /* The services KV and Lease on a real machine: what a comparison with etcd cannot show. That is
  * pages, limits, typed keys, older machine versions, and the order of events within a call. */
+#include "proto/gates.h"
 #include "tests/support/c/machine/request_text.h"
 #include "tests/support/c/net/etcd_rig.h"
 
@@ -479,6 +480,13 @@ static void a_range_in_a_transaction_is_never_cut_silently(void **state)
            "success { request_range { key: 'k' range_end: 'l' } }" PUT_A("success"),
            KV_GRPC_RESOURCE_EXHAUSTED,
            "was applied");
+    rig->context.machine_version = KV_SINCE_WHOLE_MULTI;
+    refuse("Txn",
+           "success { request_delete_range { key: 'a' } }" NESTED(
+               "success", "success { request_range { key: 'k' range_end: 'l' } }"),
+           KV_GRPC_RESOURCE_EXHAUSTED,
+           "kvd: a range in");
+    assert_int_equal(((Etcd__RangeResponse *)succeed("Range", "key: 'a'"))->count, 1);
     refuse("DeleteRange",
            "key: 'k' range_end: 'l' prev_kv: 1",
            KV_GRPC_INVALID_ARGUMENT,
