@@ -13,6 +13,8 @@
 enum kv_since {
     /* The limits of a MULTI grow with the allowance. */
     KV_SINCE_LARGE_MULTI = 12,
+    /* The translation of a script's call sets only fields of the active version. */
+    KV_SINCE_GATED_CALLS = 12,
     /* A limit that Redis lacks ends a whole MULTI, with nothing changed. */
     KV_SINCE_WHOLE_MULTI = 13,
     /* A large write spans log entries. */

@@ -326,7 +326,7 @@ check_gates(struct kv_machine *machine, const Kv__Request *request, struct kv_er
     bool has_unknown;
     int status;
 
-    if (kv_machine_version(machine) >= 12) {
+    if (kv_machine_has(machine, KV_SINCE_GATED_CALLS)) {
         return 0;
     }
     /* Not in the arena, which would keep the copy of each call until the script ends. */
