@@ -341,12 +341,12 @@ int kv_choose(struct kv_machine *machine,
               struct kv_answer *answer) KV_MUST_CHECK;
 
 /* --- zset_combine.c --- */
-struct kv_machine_zset_member;
+struct kv_machine_zset_item;
 /* Replaces the key by a sorted set of these members, and answers with their number. KV_TOO_LARGE.
  */
 int kv_store_zset(struct kv_machine *machine,
                   ProtobufCBinaryData key,
-                  const struct kv_machine_zset_member *members,
+                  const struct kv_machine_zset_item *members,
                   size_t n,
                   struct kv_answer *answer) KV_MUST_CHECK;
 

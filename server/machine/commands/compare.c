@@ -246,6 +246,7 @@ int kv_compare(struct kv_machine *machine,
                bool *ret_holds)
 {
     const Kv__KeyRange *range = compare->range;
+    const size_t mark = kv_copies_mark(&machine->store.copies);
     struct kv_tree_cursor cursor;
     struct kv_bounds bounds;
     bool is_empty = true;
@@ -256,13 +257,13 @@ int kv_compare(struct kv_machine *machine,
             kv_store_get(&machine->store, kv_slice_of_proto(range->start));
 
         *ret_holds = compare_key(machine, compare, record);
+        kv_copies_rewind(&machine->store.copies, mark);
         return kv_machine_work(machine, 1, answer);
     }
     *ret_holds = true;
     kv_bounds_of(range, &bounds);
     kv_tree_seek(&machine->store.tree, bounds.start, &cursor);
     while (*ret_holds && status == 0) {
-        const size_t mark = kv_copies_mark(&machine->store.copies);
         const struct kv_record *record;
 
         kv_tree_skip_dead(&cursor, true);

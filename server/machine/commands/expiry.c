@@ -356,8 +356,11 @@ int kv_run_hash_expire(struct kv_machine *machine,
         status = life_of_expire(machine, &expire, answer, &life);
     }
     for (size_t i = 0; i < command->n_fields && status == 0; i++) {
+        const size_t mark = kv_copies_mark(&machine->store.copies);
+
         answer->result.numbers.numbers[i] =
             expire_field(machine, &expire, &hash, kv_slice_of_proto(command->fields[i]), &life);
+        kv_copies_rewind(&machine->store.copies, mark);
         status = kv_machine_check_written(machine, 0, answer);
     }
     if (status == 0) {
@@ -382,10 +385,9 @@ int kv_run_hash_ttl(struct kv_machine *machine,
         const struct kv_slice name = kv_slice_of_proto(command->fields[i]);
         const int64_t end_ms = kv_map_expires_at_ms(&hash, name);
         int64_t *number = &answer->result.numbers.numbers[i];
-        struct kv_slice value;
 
         if (end_ms == 0) {
-            *number = kv_map_find(&hash, name, &value) ? FIELD_ENDLESS : FIELD_ABSENT;
+            *number = kv_map_has(&hash, name) ? FIELD_ENDLESS : FIELD_ABSENT;
         } else {
             *number = command->until ? (int64_t)unix_ms(machine, end_ms)
                                      : kv_remaining_ms(machine, end_ms);

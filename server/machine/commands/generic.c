@@ -301,10 +301,12 @@ int kv_run_exists(struct kv_machine *machine, const Kv__Request *request, struct
         kv_reply_alloc(machine, command->n_keys * sizeof(protobuf_c_boolean));
     answer->result.exists.n_present = command->n_keys;
     for (size_t i = 0; i < command->n_keys && status == 0; i++) {
+        const size_t mark = kv_copies_mark(&machine->store.copies);
         bool present = kv_store_get_at(&machine->store,
                                        kv_slice_of_proto(command->keys[i]),
                                        command->at_revision) != NULL;
 
+        kv_copies_rewind(&machine->store.copies, mark);
         answer->result.exists.present[i] = present;
         answer->result.exists.count += present;
         status = kv_machine_work(machine, 0, answer);

@@ -263,7 +263,7 @@ static bool claim_one(struct claim *claim, struct kv_groups_pending pending, uin
         }
         kv_groups_put_pending(claim->group, &pending);
         KV_REPLY_APPEND(
-            machine, claim->result, entries, kv_reply_entry(machine, pending.id, shown));
+            machine, claim->result, entries, kv_reply_take_entry(machine, pending.id, shown));
     }
     return true;
 }

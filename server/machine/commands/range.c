@@ -205,6 +205,8 @@ static struct found collect(struct kv_machine *machine, const struct query *quer
     const Kv__Range *range = query->range;
     struct found found = {0};
     struct kv_tree_cursor cursor;
+    struct kv_copies *copies = &machine->store.copies;
+    size_t mark = kv_copies_mark(copies);
     void *passed = NULL;
     uint64_t bytes = 0;
 
@@ -244,9 +246,14 @@ static struct found collect(struct kv_machine *machine, const struct query *quer
             found.n++;
         }
         if (range->count_only || !is_wanted) {
-            newest = kv_copies_keep(&machine->store.copies, record ? record : newest, &passed);
+            newest = kv_copies_keep(copies, record ? record : newest, &passed);
         }
         found.last = kv_record_key(newest);
+        if (is_wanted && range->keys_only && !range->count_only) {
+            found.last = kv_copies_keep_part(copies, mark, found.last);
+            machine->kv_pointers[found.n - 1]->key = kv_proto_of_slice(found.last);
+        }
+        mark = kv_copies_mark(copies);
     }
     return found;
 }

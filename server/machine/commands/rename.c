@@ -1,4 +1,5 @@
 /* Commands that leave a key's value as it is: type, rename, copy, touch. */
+#include "common/math/min_max.h"
 #include "common/reached.h"
 #include "proto/keyspace.h"
 #include "server/machine/commands/command.h"
@@ -108,26 +109,50 @@ static int find_source(const struct kv_machine *machine,
     return 0;
 }
 
-/* Gathers a large collection's elements first: changes would move them from under a cursor. */
-static size_t gather_elements(struct kv_machine *machine, struct kv_collection *source)
-{
-    struct kv_element_cursor cursor;
-    const struct kv_record *element;
-    size_t n = 0;
-
-    kv_machine_reserve_records(machine, (size_t)kv_collection_count(source));
-    kv_element_seek(source, kv_slice_of(NULL, 0), &cursor);
-    while ((element = kv_element_next(&cursor, NULL))) {
-        machine->records[n++] = (struct kv_record *)(uintptr_t)element;
-    }
-    return n;
-}
-
 static struct kv_life life_of_copy(const Kv__Copy *command, const struct kv_record *record)
 {
     const struct kv_life life = kv_record_life(record);
 
     return command->keep_life ? life : (struct kv_life){.flags = life.flags};
+}
+
+static void
+copy_element(struct kv_collection *copy, const Kv__Copy *command, const struct kv_record *element)
+{
+    const struct kv_slice name = kv_element_name(element);
+
+    (void)kv_element_put_until(
+        copy, name, kv_record_value(element), life_of_copy(command, element).expires_at_ms);
+    if (copy->type == KV_MACHINE_TYPE_ZSET) {
+        kv_zset_index_put(copy->store, kv_element_find(copy, name));
+    }
+}
+
+/* Goes in batches: a change would move the elements from under a cursor. */
+static void
+copy_elements(struct kv_collection *source, struct kv_collection *copy, const Kv__Copy *command)
+{
+    enum { BATCH_ELEMENTS = 64 };
+    struct kv_store *store = source->store;
+    const size_t mark = kv_copies_mark(&store->copies);
+    struct kv_element_cursor cursor;
+
+    kv_element_seek(source, kv_slice_of(NULL, 0), &cursor);
+    for (uint64_t left = kv_collection_count(source); left > 0;) {
+        const struct kv_record *batch[BATCH_ELEMENTS];
+        const size_t n = kv_min_u64(left, BATCH_ELEMENTS);
+
+        for (size_t i = 0; i < n; i++) {
+            batch[i] = kv_element_next(&cursor, NULL);
+        }
+        for (size_t i = 0; i < n; i++) {
+            copy_element(copy, command, batch[i]);
+        }
+        kv_tree_seek(&store->elements, kv_record_key(batch[n - 1]), &cursor.tree);
+        kv_tree_next(&cursor.tree);
+        kv_copies_rewind(&store->copies, mark);
+        left -= n;
+    }
 }
 
 static int copy_large(struct kv_machine *machine,
@@ -139,7 +164,6 @@ static int copy_large(struct kv_machine *machine,
     struct kv_machine_stream stream;
     struct kv_collection source;
     struct kv_collection *copy = &stream.collection;
-    size_t n;
     int status = kv_collection_open(
         &machine->store, kv_record_key(record), type, 0, &answer->refusal, &source);
 
@@ -152,21 +176,10 @@ static int copy_large(struct kv_machine *machine,
     if (status != 0) {
         return status;
     }
-    n = gather_elements(machine, &source);
     kv_collection_create(&machine->store, kv_slice_of_proto(command->to), type, copy);
     copy->life = life_of_copy(command, record);
     (void)kv_collection_enlarge(copy);
-    for (size_t i = 0; i < n; i++) {
-        struct kv_slice name = kv_element_name(machine->records[i]);
-
-        (void)kv_element_put_until(copy,
-                                   name,
-                                   kv_record_value(machine->records[i]),
-                                   life_of_copy(command, machine->records[i]).expires_at_ms);
-        if (type == KV_MACHINE_TYPE_ZSET) {
-            kv_zset_index_put(&machine->store, kv_element_find(copy, name));
-        }
-    }
+    copy_elements(&source, copy, command);
     if (type == KV_MACHINE_TYPE_STREAM) {
         stream.head = kv_streams_head_of(record);
         stream.head.born_revision = 0;
@@ -287,6 +300,7 @@ int kv_run_touch(struct kv_machine *machine, const Kv__Request *request, struct 
     int status = kv_machine_work(machine, command->n_keys, answer);
 
     for (size_t i = 0; i < command->n_keys && status == 0; i++) {
+        const size_t mark = kv_copies_mark(&machine->store.copies);
         struct kv_slice key = kv_slice_of_proto(command->keys[i]);
         const struct kv_record *record = kv_store_get(&machine->store, key);
 
@@ -297,6 +311,7 @@ int kv_run_touch(struct kv_machine *machine, const Kv__Request *request, struct 
             count++;
             status = kv_machine_check_written(machine, 0, answer);
         }
+        kv_copies_rewind(&machine->store.copies, mark);
     }
     if (status != 0) {
         return status;

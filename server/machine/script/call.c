@@ -333,6 +333,8 @@ static void execute(struct kv_script_engine *engine, struct kv_redis_call *call)
     }
     charge_matching(call, reply);
     kv_redis_render(call, reply, call->out);
+    /* The answer has all their bytes, and Lua will have them once more. */
+    kv_copies_rewind(engine->run->copies, engine->run->copies_mark);
 }
 
 static void

@@ -185,6 +185,7 @@ static size_t count_some(struct kv_quotas *quotas,
                          const struct kv_tree *tree,
                          size_t n_keys)
 {
+    const size_t mark = kv_copies_mark(tree->copies);
     const struct kv_record *record;
     struct kv_tree_cursor cursor;
     struct kv_slice next;
@@ -192,6 +193,7 @@ static size_t count_some(struct kv_quotas *quotas,
     kv_tree_seek(tree, kv_slice_of(quota->cursor, quota->cursor_size), &cursor);
     for (; (record = next_of(quota, &cursor)) && n_keys > 0; kv_tree_next(&cursor), n_keys--) {
         add_record(quota->used, record, 1);
+        kv_copies_rewind(tree->copies, mark);
     }
     next = record ? kv_record_key(record) : kv_slice_of(NULL, 0);
     set_cursor(quotas, quota, record ? &next : NULL);

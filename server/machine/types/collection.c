@@ -225,6 +225,15 @@ KV_INLINE const struct kv_record *kv_element_find(struct kv_collection *collecti
         collection, kv_tree_find(&collection->store->elements, kv_element_key(collection, name)));
 }
 
+bool kv_element_exists(struct kv_collection *collection, struct kv_slice name)
+{
+    const size_t mark = kv_copies_mark(&collection->store->copies);
+    const bool exists = kv_element_find(collection, name) != NULL;
+
+    kv_copies_rewind(&collection->store->copies, mark);
+    return exists;
+}
+
 /* A change of elements is short only if the key's event is short too, or if no earlier revision has
  * the collection. So the key alone stamps its zone. */
 static bool is_change_short(const struct kv_collection *collection)
@@ -323,7 +332,7 @@ const struct kv_record *kv_element_remove_live(struct kv_collection *collection,
 
 const struct kv_record *kv_element_remove(struct kv_collection *collection, struct kv_slice name)
 {
-    return kv_element_find(collection, name) ? kv_element_remove_live(collection, name) : NULL;
+    return kv_element_exists(collection, name) ? kv_element_remove_live(collection, name) : NULL;
 }
 
 uint64_t kv_element_rank(struct kv_collection *collection, struct kv_slice name)

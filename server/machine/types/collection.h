@@ -70,6 +70,8 @@ void kv_collection_edit(struct kv_collection *collection);
 struct kv_slice kv_element_key(struct kv_collection *collection, struct kv_slice name);
 /* Live at the collection's revision, or NULL. */
 const struct kv_record *kv_element_find(struct kv_collection *collection, struct kv_slice name);
+/* Tells whether that finds one, and keeps no copy. */
+bool kv_element_exists(struct kv_collection *collection, struct kv_slice name);
 /* Returns the live one that it replaced, or NULL. */
 const struct kv_record *
 kv_element_put(struct kv_collection *collection, struct kv_slice name, struct kv_slice value);

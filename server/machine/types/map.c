@@ -34,6 +34,7 @@ static bool find_packed(const struct kv_packed *packed,
 
 bool kv_map_find(struct kv_collection *map, struct kv_slice name, struct kv_slice *ret_value)
 {
+    const size_t mark = kv_copies_mark(&map->store->copies);
     const struct kv_record *record;
     size_t at, end;
 
@@ -42,9 +43,18 @@ bool kv_map_find(struct kv_collection *map, struct kv_slice name, struct kv_slic
     }
     record = kv_element_find(map, name);
     if (record) {
-        *ret_value = kv_record_value(record);
+        *ret_value = kv_copies_keep_part(&map->store->copies, mark, kv_record_value(record));
+    } else {
+        kv_copies_rewind(&map->store->copies, mark);
     }
     return record != NULL;
+}
+
+bool kv_map_has(struct kv_collection *map, struct kv_slice name)
+{
+    struct kv_slice value;
+
+    return map->is_large ? kv_element_exists(map, name) : kv_map_find(map, name, &value);
 }
 
 static void enlarge(struct kv_collection *map)
@@ -60,7 +70,12 @@ static void enlarge(struct kv_collection *map)
 
 int64_t kv_map_expires_at_ms(struct kv_collection *map, struct kv_slice name)
 {
-    return map->is_large ? kv_record_life(kv_element_find(map, name)).expires_at_ms : 0;
+    const size_t mark = kv_copies_mark(&map->store->copies);
+    const int64_t end_ms =
+        map->is_large ? kv_record_life(kv_element_find(map, name)).expires_at_ms : 0;
+
+    kv_copies_rewind(&map->store->copies, mark);
+    return end_ms;
 }
 
 bool kv_map_put(struct kv_collection *map, struct kv_slice name, struct kv_slice value)
@@ -156,6 +171,19 @@ bool kv_map_next(struct kv_map_cursor *cursor, struct kv_element *ret_element)
         fill_element(record, ret_element);
     }
     return record != NULL;
+}
+
+bool kv_map_next_name(struct kv_map_cursor *cursor, struct kv_ref *ret_name)
+{
+    struct kv_copies *copies = &cursor->map->store->copies;
+    const size_t mark = kv_copies_mark(copies);
+    struct kv_element element;
+
+    if (!kv_map_next(cursor, &element)) {
+        return false;
+    }
+    *ret_name = kv_ref_take(copies, mark, element.name);
+    return true;
 }
 
 /* ---------------------------------------------------------------- pages */

@@ -2,11 +2,13 @@
 #ifndef KV_MACHINE_MAP_H
 #define KV_MACHINE_MAP_H
 
+#include "server/machine/store/pack/ref.h"
 #include "server/machine/types/collection.h"
 
 /* False: the name is not there, and *ret_value may be the value of another name. The value borrows,
  * until something is changed. */
 bool kv_map_find(struct kv_collection *map, struct kv_slice name, struct kv_slice *ret_value);
+bool kv_map_has(struct kv_collection *map, struct kv_slice name);
 /* True: the name is new. A set's value is empty. */
 bool kv_map_put(struct kv_collection *map, struct kv_slice name, struct kv_slice value);
 /* As kv_map_put(), of a hash's field that ends at this time; 0: never. */
@@ -32,6 +34,8 @@ struct kv_map_cursor {
 void kv_map_seek(struct kv_collection *map, struct kv_slice from, struct kv_map_cursor *ret_cursor);
 /* False: behind the last. */
 bool kv_map_next(struct kv_map_cursor *cursor, struct kv_element *ret_element);
+/* The same for a caller that keeps the names of many. */
+bool kv_map_next_name(struct kv_map_cursor *cursor, struct kv_ref *ret_name);
 
 /* Returns the cursor of a page that ends with the name. That is the name, unless it is long: a
  * reply has no room for it twice. Then it is the name's beginning and its hash. */

@@ -320,10 +320,10 @@ uint64_t kv_streams_entry_bytes(const ProtobufCBinaryData *pairs, size_t n)
     return size;
 }
 
-void kv_streams_entry_unpack(const struct kv_record *entry, ProtobufCBinaryData *ret_pairs)
+void kv_streams_entry_unpack(struct kv_slice value, ProtobufCBinaryData *ret_pairs)
 {
-    const size_t n = kv_streams_entry_strings(entry);
-    const uint8_t *p = kv_record_value(entry).data + SIZE_BYTES;
+    const size_t n = kv_streams_entry_strings(value);
+    const uint8_t *p = value.data + SIZE_BYTES;
 
     for (size_t i = 0; i < n; i++) {
         ret_pairs[i] = kv_proto_of((p + SIZE_BYTES), kv_get_u32(p));
@@ -498,6 +498,8 @@ static const struct kv_record *next_garbage(struct kv_machine_stream *stream)
 
 uint64_t kv_streams_sweep(struct kv_machine_stream *stream, uint64_t n)
 {
+    struct kv_copies *copies = &stream->collection.store->copies;
+    const size_t mark = kv_copies_mark(copies);
     const struct kv_record *element;
     uint64_t done = 0;
 
@@ -506,6 +508,7 @@ uint64_t kv_streams_sweep(struct kv_machine_stream *stream, uint64_t n)
     }
     for (; (element = next_garbage(stream)) && done < n; done++) {
         (void)kv_element_remove(&stream->collection, kv_element_name(element));
+        kv_copies_rewind(copies, mark);
     }
     stream->has_garbage = element != NULL;
     stream->collection.changed = true;

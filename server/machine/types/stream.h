@@ -162,12 +162,13 @@ const struct kv_record *kv_streams_step(struct kv_streams_walk *walk,
 /* --- entries --- */
 /* Returns the size of an entry's value with these strings. */
 uint64_t kv_streams_entry_bytes(const ProtobufCBinaryData *pairs, size_t n);
-static inline size_t kv_streams_entry_strings(const struct kv_record *entry)
+/* These two take the value of an entry. */
+static inline size_t kv_streams_entry_strings(struct kv_slice value)
 {
-    return kv_get_u32(kv_record_value(entry).data);
+    return kv_get_u32(value.data);
 }
-/* Fills an array for kv_streams_entry_strings(), which borrows the record. */
-void kv_streams_entry_unpack(const struct kv_record *entry, ProtobufCBinaryData *ret_pairs);
+/* Fills an array for kv_streams_entry_strings(), which borrows the value. */
+void kv_streams_entry_unpack(struct kv_slice value, ProtobufCBinaryData *ret_pairs);
 /* Returns the entry, or NULL. */
 const struct kv_record *kv_streams_find(struct kv_machine_stream *stream, struct kv_streams_id id);
 /* Returns the newest entry, or NULL. */

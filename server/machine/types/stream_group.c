@@ -9,6 +9,11 @@ static struct kv_collection *collection_of(const struct kv_machine_group *group)
     return &group->stream->collection;
 }
 
+static struct kv_copies *copies_of(const struct kv_machine_group *group)
+{
+    return &collection_of(group)->store->copies;
+}
+
 /* ---------------------------------------------------------------- groups */
 
 static struct kv_slice name_group(struct kv_streams_name *name, struct kv_slice group)
@@ -238,11 +243,13 @@ void kv_groups_see_consumer(const struct kv_machine_group *group,
 
 void kv_groups_remove_consumer(const struct kv_machine_group *group, struct kv_slice name)
 {
+    const size_t mark = kv_copies_mark(copies_of(group));
     struct kv_groups_pending pending = {0};
     struct kv_streams_name whole;
 
     while (kv_groups_first_pending(group, &name, pending.id, &pending)) {
         (void)kv_groups_remove_pending(group, pending.id);
+        kv_copies_rewind(copies_of(group), mark);
     }
     (void)kv_element_remove(collection_of(group), name_consumer(&whole, group, name));
 }
@@ -300,16 +307,27 @@ struct kv_groups_pending kv_groups_pending_of(const struct kv_record *element)
     };
 }
 
+/* Gives back the copies since the mark, but for the name of the consumer. */
+static struct kv_groups_pending
+keep_pending(const struct kv_machine_group *group, size_t mark, const struct kv_record *element)
+{
+    struct kv_groups_pending pending = kv_groups_pending_of(element);
+
+    pending.consumer = kv_copies_keep_part(copies_of(group), mark, pending.consumer);
+    return pending;
+}
+
 bool kv_groups_find_pending(const struct kv_machine_group *group,
                             struct kv_streams_id id,
                             struct kv_groups_pending *ret_pending)
 {
+    const size_t mark = kv_copies_mark(copies_of(group));
     struct kv_streams_name name;
     const struct kv_record *element =
         kv_element_find(collection_of(group), name_pending(&name, group, NULL, id));
 
     if (element) {
-        *ret_pending = kv_groups_pending_of(element);
+        *ret_pending = keep_pending(group, mark, element);
     }
     return element != NULL;
 }
@@ -402,15 +420,19 @@ bool kv_groups_next_pending(const struct kv_machine_group *group,
                             struct kv_streams_walk *walk,
                             struct kv_groups_pending *ret_pending)
 {
+    const size_t mark = kv_copies_mark(copies_of(group));
     const struct kv_record *element = kv_streams_next(walk);
 
     if (!element) {
         return false;
     }
     if (kv_element_name(element).data[KV_STREAMS_GROUP_PREFIX_BYTES] == KV_STREAMS_OWNED) {
-        return kv_groups_find_pending(group, kv_streams_id_of_element(element), ret_pending);
+        const struct kv_streams_id id = kv_streams_id_of_element(element);
+
+        kv_copies_rewind(copies_of(group), mark);
+        return kv_groups_find_pending(group, id, ret_pending);
     }
-    *ret_pending = kv_groups_pending_of(element);
+    *ret_pending = keep_pending(group, mark, element);
     return true;
 }
 

@@ -51,6 +51,7 @@ static size_t find_place(const struct kv_packed *packed, const struct kv_element
 KV_INLINE bool
 kv_machine_zset_find(struct kv_collection *zset, struct kv_slice member, double *ret_score)
 {
+    const size_t mark = kv_copies_mark(&zset->store->copies);
     const struct kv_record *record;
     size_t at, end;
 
@@ -61,6 +62,7 @@ kv_machine_zset_find(struct kv_collection *zset, struct kv_slice member, double 
     if (record) {
         *ret_score = kv_element_score(record);
     }
+    kv_copies_rewind(&zset->store->copies, mark);
     return record != NULL;
 }
 
@@ -139,25 +141,25 @@ bool kv_machine_zset_remove(struct kv_collection *zset, struct kv_slice member)
 
 /* ---------------------------------------------------------------- arrays */
 
-static void collect_packed(const struct kv_packed *packed, struct kv_machine_zset_member *members)
+static void collect_packed(const struct kv_packed *packed, struct kv_machine_zset_item *members)
 {
     size_t at = kv_packed_first();
     struct kv_element element;
 
     while ((at = kv_packed_get(packed, at, &element)) > 0) {
-        *members++ = (struct kv_machine_zset_member){element.name, element.score};
+        *members++ = (struct kv_machine_zset_item){kv_ref_of(element.name), element.score};
     }
 }
 
 int kv_machine_zset_collect(struct kv_collection *zset,
                             struct kv_refusal *refusal,
-                            struct kv_machine_zset_member **ret_members)
+                            struct kv_machine_zset_item **ret_members)
 {
     struct kv_store *store = zset->store;
     const uint64_t n = kv_collection_count(zset);
     const struct kv_record *record;
     struct kv_element_cursor cursor;
-    struct kv_machine_zset_member *members;
+    struct kv_machine_zset_item *members;
     uint64_t n_visited = 0;
     int status;
 
@@ -174,14 +176,17 @@ int kv_machine_zset_collect(struct kv_collection *zset,
         return 0;
     }
     kv_element_seek(zset, kv_slice_of(NULL, 0), &cursor);
-    while ((record = kv_element_next(&cursor, &n_visited))) {
+    for (size_t mark = kv_copies_mark(&store->copies);
+         (record = kv_element_next(&cursor, &n_visited));
+         mark = kv_copies_mark(&store->copies)) {
         status = kv_store_work(store, n_visited, refusal);
         if (status != 0) {
             return status; /* unreached: the work seldom ends within a set that was admitted */
         }
         n_visited = 0;
-        *members++ =
-            (struct kv_machine_zset_member){kv_element_name(record), kv_element_score(record)};
+        members->score = kv_element_score(record);
+        members->member = kv_ref_take(&store->copies, mark, kv_element_name(record));
+        members++;
     }
     KV_ASSERT(members == *ret_members + n);
     return 0;
@@ -190,20 +195,20 @@ int kv_machine_zset_collect(struct kv_collection *zset,
 static int compare_members(const void *a, const void *b)
 {
     kv_fiber_step();
-    return kv_slice_compare(((const struct kv_machine_zset_member *)a)->member,
-                            ((const struct kv_machine_zset_member *)b)->member);
+    return kv_ref_compare(&((const struct kv_machine_zset_item *)a)->member,
+                          &((const struct kv_machine_zset_item *)b)->member);
 }
 
 static int compare_scores(const void *a, const void *b)
 {
-    double x = ((const struct kv_machine_zset_member *)a)->score;
-    double y = ((const struct kv_machine_zset_member *)b)->score;
+    double x = ((const struct kv_machine_zset_item *)a)->score;
+    double y = ((const struct kv_machine_zset_item *)b)->score;
 
     kv_fiber_step();
     return x != y ? (x > y) - (x < y) : compare_members(a, b);
 }
 
-void kv_machine_zset_sort(struct kv_machine_zset_member *members, uint64_t n, bool by_member)
+void kv_machine_zset_sort(struct kv_machine_zset_item *members, uint64_t n, bool by_member)
 {
     if (n > 1) {
         qsort(members, n, sizeof *members, by_member ? compare_members : compare_scores);
@@ -219,7 +224,7 @@ int kv_machine_zset_view_open(struct kv_collection *zset,
 {
     struct kv_machine_zset_view view = {
         .zset = zset, .by_member = by_member, .n = kv_collection_count(zset)};
-    struct kv_machine_zset_member *members;
+    struct kv_machine_zset_item *members;
     uint8_t prefix[KV_COLLECTION_ID_BYTES];
     int status;
 
@@ -245,14 +250,15 @@ int kv_machine_zset_view_open(struct kv_collection *zset,
 
 /* Does the member come before (order, member)? */
 static bool comes_before(const struct kv_machine_zset_view *view,
-                         const struct kv_machine_zset_member *at,
+                         const struct kv_machine_zset_item *at,
                          uint64_t order,
                          struct kv_slice member)
 {
+    const struct kv_ref other = kv_ref_of(member);
     uint64_t mine = kv_score_order(at->score);
 
     return !view->by_member && mine != order ? mine < order
-                                             : kv_slice_compare(at->member, member) < 0;
+                                             : kv_ref_compare(&at->member, &other) < 0;
 }
 
 static uint64_t
@@ -310,6 +316,8 @@ void kv_machine_zset_seek(const struct kv_machine_zset_view *view,
                           bool descending,
                           struct kv_machine_zset_cursor *ret_cursor)
 {
+    struct kv_copies *copies = &view->zset->store->copies;
+    const size_t mark = kv_copies_mark(copies);
     const struct kv_record *record;
 
     ret_cursor->view = view;
@@ -319,6 +327,7 @@ void kv_machine_zset_seek(const struct kv_machine_zset_view *view,
         KV_ASSERT(position < view->n);
         record = kv_tree_nth(view->tree, view->n_before + position);
         kv_tree_seek(view->tree, kv_record_key(record), &ret_cursor->tree);
+        kv_copies_rewind(copies, mark);
     }
 }
 
@@ -332,29 +341,41 @@ static struct kv_slice copy_member(struct kv_store *store, struct kv_slice membe
     return kv_slice_of(bytes, member.size);
 }
 
-void kv_machine_zset_next(struct kv_machine_zset_cursor *cursor,
-                          struct kv_machine_zset_member *ret_member)
+void kv_machine_zset_next_item(struct kv_machine_zset_cursor *cursor,
+                               struct kv_machine_zset_item *ret_item)
 {
     const struct kv_machine_zset_view *view = cursor->view;
+    struct kv_store *store = view->zset->store;
+    const size_t mark = kv_copies_mark(&store->copies);
     const struct kv_record *record;
 
     if (!view->tree) {
-        *ret_member = view->members[cursor->descending ? cursor->at-- : cursor->at++];
+        *ret_item = view->members[cursor->descending ? cursor->at-- : cursor->at++];
         return;
     }
     kv_tree_skip_dead(&cursor->tree, !cursor->descending);
     record = kv_tree_cursor_get(&cursor->tree);
     if (view->by_member) {
-        *ret_member =
-            (struct kv_machine_zset_member){kv_element_name(record), kv_element_score(record)};
+        ret_item->score = kv_element_score(record);
+        ret_item->member = kv_ref_take(&store->copies, mark, kv_element_name(record));
     } else {
-        *ret_member = (struct kv_machine_zset_member){
-            copy_member(view->zset->store, kv_zset_index_member(record)),
-            kv_zset_index_score(record)};
+        ret_item->score = kv_zset_index_score(record);
+        ret_item->member = kv_ref_of(copy_member(store, kv_zset_index_member(record)));
+        kv_copies_rewind(&store->copies, mark);
     }
     if (cursor->descending) {
         kv_tree_previous(&cursor->tree);
     } else {
         kv_tree_next(&cursor->tree);
     }
+}
+
+KV_FLAT void kv_machine_zset_next(struct kv_machine_zset_cursor *cursor,
+                                  struct kv_machine_zset_member *ret_member)
+{
+    struct kv_machine_zset_item item;
+
+    kv_machine_zset_next_item(cursor, &item);
+    ret_member->member = kv_ref_copy(item.member, &cursor->view->zset->store->copies);
+    ret_member->score = item.score;
 }

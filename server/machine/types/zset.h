@@ -5,10 +5,17 @@
 #ifndef KV_MACHINE_ZSET_H
 #define KV_MACHINE_ZSET_H
 
+#include "server/machine/store/pack/ref.h"
 #include "server/machine/types/collection.h"
 
 struct kv_machine_zset_member {
     struct kv_slice member;
+    double score;
+};
+
+/* The same in an array of many. */
+struct kv_machine_zset_item {
+    struct kv_ref member;
     double score;
 };
 
@@ -19,13 +26,12 @@ bool kv_machine_zset_put(struct kv_collection *zset, struct kv_slice member, dou
 /* True: it was there. */
 bool kv_machine_zset_remove(struct kv_collection *zset, struct kv_slice member);
 
-/* All members at the set's revision, in no order to rely on; borrowed from records that stay until
- * the end of the entry. A large set's are counted as work. */
+/* All members at the set's revision, in no order to rely on. A large set's are counted as work. */
 int kv_machine_zset_collect(struct kv_collection *zset,
                             struct kv_refusal *refusal,
-                            struct kv_machine_zset_member **ret_members) KV_MUST_CHECK;
+                            struct kv_machine_zset_item **ret_members) KV_MUST_CHECK;
 /* Sorts by (score, member), or by member. */
-void kv_machine_zset_sort(struct kv_machine_zset_member *members, uint64_t n, bool by_member);
+void kv_machine_zset_sort(struct kv_machine_zset_item *members, uint64_t n, bool by_member);
 
 /* The members in one of the two orders, at positions from 0 to n: of a large set of now the trees
  * themselves, else an array. Valid until something is changed. */
@@ -33,7 +39,7 @@ struct kv_machine_zset_view {
     struct kv_collection *zset;
     bool by_member;
     uint64_t n;
-    const struct kv_machine_zset_member *members; /* NULL: the tree of this order */
+    const struct kv_machine_zset_item *members; /* NULL: the tree of this order */
     const struct kv_tree *tree;
     uint64_t n_before; /* live records of the tree that lie before the set's */
 };
@@ -62,9 +68,12 @@ void kv_machine_zset_seek(const struct kv_machine_zset_view *view,
                           uint64_t position,
                           bool descending,
                           struct kv_machine_zset_cursor *ret_cursor);
-/* Gives the one it stands at, and goes on; not beyond either end. The member's bytes are as safe as
- * those of kv_machine_zset_collect(). */
+/* Gives the one it stands at, and goes on; not beyond either end. The member's bytes stay until
+ * the next command. */
 void kv_machine_zset_next(struct kv_machine_zset_cursor *cursor,
                           struct kv_machine_zset_member *ret_member);
+/* The same for a caller that keeps many. */
+void kv_machine_zset_next_item(struct kv_machine_zset_cursor *cursor,
+                               struct kv_machine_zset_item *ret_item);
 
 #endif

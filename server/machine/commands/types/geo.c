@@ -299,11 +299,12 @@ static int store_places(struct kv_machine *machine,
                         const struct search *search,
                         struct kv_answer *answer)
 {
-    struct kv_machine_zset_member *members = kv_reply_alloc(machine, search->n * sizeof *members);
+    struct kv_machine_zset_item *members = kv_reply_alloc(machine, search->n * sizeof *members);
     int status;
 
     for (size_t i = 0; i < search->n; i++) {
-        members[i] = search->found[i].member;
+        members[i].member = kv_ref_of(search->found[i].member.member);
+        members[i].score = search->found[i].member.score;
         if (command->store_distances) {
             KV_REACHED("distance-stored");
             members[i].score = search->found[i].distance_m / search->unit_m;

@@ -147,8 +147,7 @@ static int
 check_presence(struct kv_collection *hash, const Kv__HashSet *command, struct kv_answer *answer)
 {
     for (size_t i = 0; (command->if_absent || command->if_present) && i < command->n_fields; i++) {
-        struct kv_slice value;
-        const bool exists = kv_map_find(hash, kv_slice_of_proto(command->fields[i]->name), &value);
+        const bool exists = kv_map_has(hash, kv_slice_of_proto(command->fields[i]->name));
 
         if (exists ? command->if_absent : command->if_present) {
             return kv_error_set(&answer->refusal.error,
@@ -282,6 +281,7 @@ int kv_run_hash_get(struct kv_machine *machine,
     result->present = kv_reply_alloc(machine, result->n_present * sizeof *result->present);
     result->values = kv_reply_alloc(machine, result->n_values * sizeof *result->values);
     for (size_t i = 0; i < command->n_fields && status == 0; i++) {
+        const size_t mark = kv_copies_mark(&machine->store.copies);
         struct kv_slice value = {0};
 
         result->present[i] = kv_map_find(&hash, kv_slice_of_proto(command->fields[i]), &value);
@@ -290,6 +290,9 @@ int kv_run_hash_get(struct kv_machine *machine,
         }
         result->values[i] = kv_proto_of_slice(value);
         bytes += value.size + FIELD_OVERHEAD_BYTES;
+        if (bytes > kv_reply_room(machine)) {
+            kv_copies_rewind(&machine->store.copies, mark);
+        }
         status = kv_machine_work(machine, 0, answer);
     }
     if (status != 0) {
@@ -309,7 +312,6 @@ int kv_run_hash_exists(struct kv_machine *machine,
     const Kv__HashExists *command = request->hash_exists;
     Kv__PresentResult *result = &answer->result.present;
     struct kv_collection hash;
-    struct kv_slice value;
     int status = kv_open_hash(machine, command->key, command->at_revision, answer, &hash);
 
     if (status == 0) {
@@ -322,7 +324,7 @@ int kv_run_hash_exists(struct kv_machine *machine,
     result->n_present = command->n_fields;
     result->present = kv_reply_alloc(machine, result->n_present * sizeof *result->present);
     for (size_t i = 0; i < command->n_fields && status == 0; i++) {
-        result->present[i] = kv_map_find(&hash, kv_slice_of_proto(command->fields[i]), &value);
+        result->present[i] = kv_map_has(&hash, kv_slice_of_proto(command->fields[i]));
         status = kv_machine_work(machine, 0, answer);
     }
     if (status == 0) {
@@ -487,7 +489,7 @@ int kv_run_hash_random(struct kv_machine *machine,
     kv__hash_fields_result__init(result);
     result->n_fields = choice.n;
     result->fields = kv_reply_alloc(machine, choice.n * sizeof(Kv__HashField *));
-    for (size_t i = 0; i < choice.n; i++) {
+    for (size_t i = 0; i < choice.n && bytes <= kv_reply_room(machine); i++) {
         struct kv_element element;
 
         kv_map_nth(&hash, choice.positions[i], &element);

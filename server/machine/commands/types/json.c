@@ -1,6 +1,7 @@
 #include "server/machine/commands/types/json.h"
 
 #include "common/assert.h"
+#include "common/budget.h"
 #include "common/fiber.h"
 #include "common/math/min_max.h"
 
@@ -175,12 +176,14 @@ static struct kv_slice keep_only(struct kv_json_command *command, struct kv_slic
     if (!copy) {
         kv_out_of_memory("the result of a JSON command");
     }
+    kv_budget_charge(KV_BUDGET_REPLIES, copy != small ? (int64_t)result.size : 0);
     memcpy(copy, result.data, result.size);
     kv_arena_rewind(&store->arena, &command->arena);
     store->held.scratch_bytes = command->scratch_bytes + result.size;
     result.data = memcpy(kv_store_alloc(store, result.size), copy, result.size);
     if (copy != small) {
         free(copy);
+        kv_budget_charge(KV_BUDGET_REPLIES, -(int64_t)result.size);
     }
     return result;
 }

@@ -91,7 +91,7 @@ static int pick(struct kv_machine *machine,
     kv__elements_result__init(result);
     result->n_elements = choice.n;
     result->elements = kv_reply_alloc(machine, result->n_elements * sizeof *result->elements);
-    for (size_t i = 0; i < result->n_elements; i++) {
+    for (size_t i = 0; i < result->n_elements && bytes <= kv_reply_room(machine); i++) {
         struct kv_element element;
 
         kv_map_nth(set, choice.positions[i], &element);
@@ -109,7 +109,6 @@ int kv_run_set_add(struct kv_machine *machine, const Kv__Request *request, struc
 {
     const Kv__SetAdd *command = request->set_add;
     struct kv_collection set;
-    struct kv_slice value;
     uint64_t added = 0;
     int status = open_set(machine, command->key, 0, answer, &set);
 
@@ -123,7 +122,7 @@ int kv_run_set_add(struct kv_machine *machine, const Kv__Request *request, struc
         struct kv_slice member = kv_slice_of_proto(command->members[i]);
 
         /* What is there already is no change. */
-        if (!kv_map_find(&set, member, &value)) {
+        if (!kv_map_has(&set, member)) {
             (void)kv_map_put(&set, member, kv_slice_of(NULL, 0));
             added++;
         }
@@ -190,7 +189,6 @@ int kv_run_set_has(struct kv_machine *machine, const Kv__Request *request, struc
     const Kv__SetHas *command = request->set_has;
     Kv__PresentResult *result = &answer->result.present;
     struct kv_collection set;
-    struct kv_slice value;
     int status = open_set(machine, command->key, command->at_revision, answer, &set);
 
     if (status == 0) {
@@ -203,7 +201,7 @@ int kv_run_set_has(struct kv_machine *machine, const Kv__Request *request, struc
     result->n_present = command->n_members;
     result->present = kv_reply_alloc(machine, result->n_present * sizeof *result->present);
     for (size_t i = 0; i < command->n_members && status == 0; i++) {
-        result->present[i] = kv_map_find(&set, kv_slice_of_proto(command->members[i]), &value);
+        result->present[i] = kv_map_has(&set, kv_slice_of_proto(command->members[i]));
         status = kv_machine_work(machine, 0, answer);
     }
     if (status == 0) {
@@ -233,6 +231,7 @@ int kv_collect_names(struct kv_machine *machine,
                      struct kv_answer *answer)
 {
     Kv__ElementsResult *result = &answer->result.elements;
+    struct kv_copies *copies = &machine->store.copies;
     uint64_t room = kv_reply_room(machine);
     struct kv_map_cursor cursor;
     struct kv_element element;
@@ -245,7 +244,8 @@ int kv_collect_names(struct kv_machine *machine,
     kv__elements_result__init(result);
     status = kv_map_page_name(map, &after, &answer->refusal);
     kv_map_seek(map, after, &cursor);
-    while (status == 0 && kv_map_next(&cursor, &element)) {
+    for (size_t mark = kv_copies_mark(copies); status == 0 && kv_map_next(&cursor, &element);
+         mark = kv_copies_mark(copies)) {
         uint64_t cost = element.name.size + MEMBER_OVERHEAD_BYTES;
 
         if (after.size > 0 && kv_slice_equal(element.name, after)) {
@@ -265,7 +265,8 @@ int kv_collect_names(struct kv_machine *machine,
         cursor.n_visited = 0;
         result->elements = kv_reply_grow(
             machine, result->elements, result->n_elements, &capacity, sizeof *result->elements);
-        result->elements[result->n_elements++] = kv_proto_of_slice(element.name);
+        result->elements[result->n_elements++] =
+            kv_proto_of_slice(kv_copies_keep_part(copies, mark, element.name));
         room -= cost < room ? cost : room;
     }
     return status;

@@ -1,4 +1,5 @@
 /* Union, intersection and difference of sets. At any time one of them is open. */
+#include "common/budget.h"
 #include "common/fiber.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/store/pack/pack.h"
@@ -14,11 +15,10 @@ enum { RECORD_OVERHEAD_BYTES = 48 };
 /* A search in a set takes as long as a walk over so many members. */
 enum { MEMBERS_PER_SEARCH = 6 };
 
-/* Members, borrowed from records that stay until the end of the entry. */
 struct members {
     struct kv_machine *machine;
     int64_t revision;
-    ProtobufCBinaryData *items;
+    struct kv_ref *items;
     size_t n, capacity;
 };
 
@@ -54,14 +54,14 @@ static int append(struct members *members, ProtobufCBinaryData key, struct kv_an
 {
     struct kv_collection set;
     struct kv_map_cursor cursor;
-    struct kv_element element;
+    struct kv_ref name;
     int status = open_set(members, key, answer, &set);
 
     if (status != 0) {
         return status;
     }
     kv_map_seek(&set, kv_slice_of(NULL, 0), &cursor);
-    while (status == 0 && kv_map_next(&cursor, &element)) {
+    while (status == 0 && kv_map_next_name(&cursor, &name)) {
         status = kv_machine_work(members->machine, cursor.n_visited, answer);
         cursor.n_visited = 0;
         members->items = kv_reply_grow(members->machine,
@@ -69,7 +69,7 @@ static int append(struct members *members, ProtobufCBinaryData key, struct kv_an
                                        members->n,
                                        &members->capacity,
                                        sizeof *members->items);
-        members->items[members->n++] = kv_proto_of_slice(element.name);
+        members->items[members->n++] = name;
     }
     return status;
 }
@@ -101,16 +101,6 @@ static bool walk_to(struct walk *walk, struct kv_slice name)
     return order == 0;
 }
 
-static bool search(struct kv_collection *set, struct kv_slice name)
-{
-    const size_t mark = kv_copies_mark(&set->store->copies);
-    struct kv_slice value;
-    const bool is_there = kv_map_find(set, name, &value);
-
-    kv_copies_rewind(&set->store->copies, mark);
-    return is_there;
-}
-
 /* Keeps those that are in the set, or those that are not. */
 static int
 filter(struct members *members, ProtobufCBinaryData key, bool is_in, struct kv_answer *answer)
@@ -135,10 +125,11 @@ filter(struct members *members, ProtobufCBinaryData key, bool is_in, struct kv_a
         step(&walk);
     }
     for (size_t i = 0; i < members->n; i++) {
-        const struct kv_slice name = kv_slice_of_proto(members->items[i]);
+        union kv_ref_memory memory;
+        const struct kv_slice name = kv_ref_read(members->items[i], &memory);
 
-        if ((walks && name.size <= KV_KEY_BYTES_MAX ? walk_to(&walk, name) : search(&set, name)) ==
-            is_in) {
+        if ((walks && name.size <= KV_KEY_BYTES_MAX ? walk_to(&walk, name)
+                                                    : kv_map_has(&set, name)) == is_in) {
             members->items[kept++] = members->items[i];
         }
     }
@@ -149,24 +140,26 @@ filter(struct members *members, ProtobufCBinaryData key, bool is_in, struct kv_a
 static int compare(const void *a, const void *b)
 {
     kv_fiber_step();
-    return kv_slice_compare(kv_slice_of_proto(*(const ProtobufCBinaryData *)a),
-                            kv_slice_of_proto(*(const ProtobufCBinaryData *)b));
+    return kv_ref_compare(a, b);
 }
 
 /* Sorts n items, of which the first n_left and the others are sorted already. */
-static void merge(ProtobufCBinaryData *items, size_t n_left, size_t n)
+static void merge(struct kv_ref *items, size_t n_left, size_t n)
 {
-    ProtobufCBinaryData *left = malloc(n_left * sizeof *left);
+    const size_t bytes = n_left * sizeof *items;
+    struct kv_ref *left = malloc(bytes);
 
     if (!left) {
         qsort(items, n, sizeof *items, compare);
         return;
     }
-    memcpy(left, items, n_left * sizeof *left);
+    kv_budget_charge(KV_BUDGET_REPLIES, (int64_t)bytes);
+    memcpy(left, items, bytes);
     for (size_t i = 0, right = n_left, to = 0; i < n_left; to++) {
         items[to] = right < n && compare(&items[right], &left[i]) < 0 ? items[right++] : left[i++];
     }
     free(left);
+    kv_budget_charge(KV_BUDGET_REPLIES, -(int64_t)bytes);
 }
 
 /* Appends the members of one or more sets in order, with their duplicates. */
@@ -258,7 +251,7 @@ static int store(struct members *members, ProtobufCBinaryData key, struct kv_ans
     int status = kv_machine_work(members->machine, members->n, answer);
 
     for (size_t i = 0; i < members->n; i++) {
-        bytes += members->items[i].len + RECORD_OVERHEAD_BYTES;
+        bytes += members->items[i].size + RECORD_OVERHEAD_BYTES;
     }
     if (status == 0) {
         status = kv_machine_check_written(members->machine, bytes, answer);
@@ -269,7 +262,9 @@ static int store(struct members *members, ProtobufCBinaryData key, struct kv_ans
     kv_collection_create(
         &members->machine->store, kv_slice_of_proto(key), KV_MACHINE_TYPE_SET, &set);
     for (size_t i = 0; i < members->n; i++) {
-        (void)kv_map_put(&set, kv_slice_of_proto(members->items[i]), kv_slice_of(NULL, 0));
+        union kv_ref_memory memory;
+
+        (void)kv_map_put(&set, kv_ref_read(members->items[i], &memory), kv_slice_of(NULL, 0));
     }
     kv_collection_commit(&set);
     answer->result.elements.stored = members->n;
@@ -282,13 +277,18 @@ static int give(const struct members *members, struct kv_answer *answer)
     uint64_t bytes = 0;
 
     for (size_t i = 0; i < members->n; i++) {
-        bytes += members->items[i].len + MEMBER_OVERHEAD_BYTES;
+        bytes += members->items[i].size + MEMBER_OVERHEAD_BYTES;
     }
     if (bytes > kv_reply_room(members->machine)) {
         return kv_reply_too_large(members->machine, answer, "store it, and read that in pieces");
     }
     result->n_elements = members->n;
-    result->elements = members->items;
+    result->elements = kv_reply_alloc(members->machine, members->n * sizeof *result->elements);
+    for (size_t i = 0; i < members->n; i++) {
+        kv_fiber_step();
+        result->elements[i] =
+            kv_proto_of_slice(kv_ref_copy(members->items[i], &members->machine->store.copies));
+    }
     return 0;
 }
 

@@ -18,19 +18,21 @@ enum {
 };
 
 struct item {
-    struct kv_slice element;
-    struct kv_slice text; /* the weight; empty if it is absent */
-    double number;
+    struct kv_ref element;
+    union { /* the weight; empty or 0 if it is absent */
+        struct kv_ref text;
+        double number;
+    };
     bool has_weight;
 };
 
-/* All slices borrow from records, which stay until the end of the entry. */
 struct sorting {
     struct kv_machine *machine;
     const Kv__Sort *command;
     struct kv_answer *answer;
     struct item *items;
     size_t n;
+    struct kv_ref *values; /* of the result */
 };
 
 /* PREFIX*SUFFIX->FIELD */
@@ -98,10 +100,10 @@ static struct pattern parse_pattern(ProtobufCBinaryData text)
 
 /* Finds the string or field that the pattern names for an element. A key of another type has none.
  * Returns 1, 0 if there is none, or KV_TOO_LARGE. */
-static int look_up(const struct sorting *sorting,
-                   const struct pattern *pattern,
-                   struct kv_slice element,
-                   struct kv_slice *ret_value)
+static int find_value(const struct sorting *sorting,
+                      const struct pattern *pattern,
+                      struct kv_slice element,
+                      struct kv_slice *ret_value)
 {
     struct kv_machine *machine = sorting->machine;
     const int64_t revision = sorting->command->at_revision;
@@ -111,10 +113,6 @@ static int look_up(const struct sorting *sorting,
     struct kv_collection hash;
     int status;
 
-    if (pattern->is_element) {
-        *ret_value = element;
-        return 1;
-    }
     status = kv_machine_work(machine, 1, sorting->answer);
     if (status != 0 || !pattern->has_star || key.size == 0 || key.size > sizeof name) {
         return status;
@@ -139,7 +137,34 @@ static int look_up(const struct sorting *sorting,
     }
     status = kv_open_hash(
         machine, (ProtobufCBinaryData){key.size, name}, revision, sorting->answer, &hash);
-    return status != 0 ? status : kv_map_find(&hash, pattern->field, ret_value);
+    if (status != 0 || !hash.is_large) {
+        return status != 0 ? status : kv_map_find(&hash, pattern->field, ret_value);
+    }
+    /* A reference needs the whole copy, of which kv_map_find() would keep only the value. */
+    record = kv_element_find(&hash, pattern->field);
+    *ret_value = record ? kv_record_value(record) : kv_slice_of(NULL, 0);
+    return record != NULL;
+}
+
+/* The same for any pattern, as a reference. */
+static int look_up(const struct sorting *sorting,
+                   const struct pattern *pattern,
+                   struct kv_ref element,
+                   struct kv_ref *ret_value)
+{
+    struct kv_copies *copies = &sorting->machine->store.copies;
+    const size_t mark = kv_copies_mark(copies);
+    union kv_ref_memory memory;
+    struct kv_slice value = {0};
+    int found;
+
+    if (pattern->is_element) {
+        *ret_value = element;
+        return 1;
+    }
+    found = find_value(sorting, pattern, kv_ref_read(element, &memory), &value);
+    *ret_value = kv_ref_take(copies, mark, found == 1 ? value : kv_slice_of(NULL, 0));
+    return found;
 }
 
 /* ---------------------------------------------------------------- the elements */
@@ -150,7 +175,11 @@ static int collect_list(struct sorting *sorting, struct kv_collection *list)
     int status = kv_machine_list_seek(list, 0, &sorting->answer->refusal, &cursor);
 
     for (size_t i = 0; i < sorting->n && status == 0; i++) {
-        (void)kv_machine_list_next(&cursor, &sorting->items[i].element);
+        const size_t mark = kv_copies_mark(&list->store->copies);
+        struct kv_slice element = {0};
+
+        (void)kv_machine_list_next(&cursor, &element);
+        sorting->items[i].element = kv_ref_take(&list->store->copies, mark, element);
         status = kv_machine_work(sorting->machine, cursor.n_visited, sorting->answer);
         cursor.n_visited = 0;
     }
@@ -160,12 +189,12 @@ static int collect_list(struct sorting *sorting, struct kv_collection *list)
 static int collect_set(struct sorting *sorting, struct kv_collection *set)
 {
     struct kv_map_cursor cursor;
-    struct kv_element member;
+    struct kv_ref member;
     int status = 0;
 
     kv_map_seek(set, kv_slice_of(NULL, 0), &cursor);
-    for (size_t i = 0; i < sorting->n && status == 0 && kv_map_next(&cursor, &member); i++) {
-        sorting->items[i].element = member.name;
+    for (size_t i = 0; i < sorting->n && status == 0 && kv_map_next_name(&cursor, &member); i++) {
+        sorting->items[i].element = member;
         status = kv_machine_work(sorting->machine, cursor.n_visited, sorting->answer);
         cursor.n_visited = 0;
     }
@@ -174,7 +203,7 @@ static int collect_set(struct sorting *sorting, struct kv_collection *set)
 
 static int collect_zset(struct sorting *sorting, struct kv_collection *zset)
 {
-    struct kv_machine_zset_member *members;
+    struct kv_machine_zset_item *members;
     const int status = kv_machine_zset_collect(zset, &sorting->answer->refusal, &members);
 
     if (status != 0) {
@@ -254,8 +283,12 @@ parse_weight(const struct kv_machine *machine, struct kv_slice weight, double *r
 
 static int weigh(const struct sorting *sorting, const struct pattern *by, struct item *item)
 {
-    struct kv_slice weight = {0};
+    struct kv_copies *copies = &sorting->machine->store.copies;
+    const size_t mark = kv_copies_mark(copies);
+    struct kv_ref weight = {0};
     const int found = look_up(sorting, by, item->element, &weight);
+    uint64_t bytes = item->element.size;
+    union kv_ref_memory memory;
     char name[KV_QUOTED_NAME_BYTES];
 
     if (found < 0) {
@@ -264,15 +297,18 @@ static int weigh(const struct sorting *sorting, const struct pattern *by, struct
     item->has_weight = found;
     if (found && sorting->command->alpha) {
         item->text = weight;
-    } else if (found && !parse_weight(sorting->machine, weight, &item->number)) {
-        kv_quote_name(item->element, name, sizeof name);
+        bytes += weight.size;
+    } else if (!found ||
+               parse_weight(sorting->machine, kv_ref_read(weight, &memory), &item->number)) {
+        kv_copies_rewind(copies, mark);
+    } else {
+        kv_quote_name(kv_ref_read(item->element, &memory), name, sizeof name);
         return kv_error_set(&sorting->answer->refusal.error,
                             KV_NOT_A_NUMBER,
                             "the weight of %s is no number: sort by bytes (alpha)",
                             name);
     }
-    return kv_machine_work(
-        sorting->machine, (item->text.size + item->element.size) / COMPARED_BYTES, sorting->answer);
+    return kv_machine_work(sorting->machine, bytes / COMPARED_BYTES, sorting->answer);
 }
 
 /* Equal items have equal elements, so the result does not depend on the algorithm of qsort(). */
@@ -284,17 +320,17 @@ static int compare_numbers(const void *left, const void *right)
     if (a->number != b->number) {
         return a->number < b->number ? -1 : 1;
     }
-    return kv_slice_compare(a->element, b->element);
+    return kv_ref_compare(&a->element, &b->element);
 }
 
 static int compare_texts(const void *left, const void *right)
 {
     const struct item *a = left, *b = right;
     const int order = a->has_weight != b->has_weight ? a->has_weight - b->has_weight
-                                                     : kv_slice_compare(a->text, b->text);
+                                                     : kv_ref_compare(&a->text, &b->text);
 
     kv_fiber_step();
-    return order != 0 ? order : kv_slice_compare(a->element, b->element);
+    return order != 0 ? order : kv_ref_compare(&a->element, &b->element);
 }
 
 static int sort(const struct sorting *sorting)
@@ -318,8 +354,8 @@ static int sort(const struct sorting *sorting)
 
 /* ---------------------------------------------------------------- the result */
 
-/* Fills the result with the values of the elements that offset and limit leave. */
-static int project(const struct sorting *sorting, Kv__SortResult *result)
+/* Finds the values of the elements that offset and limit leave. */
+static int project(struct sorting *sorting, Kv__SortResult *result)
 {
     const Kv__Sort *command = sorting->command;
     const size_t width = command->n_get > 0 ? command->n_get : 1;
@@ -334,33 +370,34 @@ static int project(const struct sorting *sorting, Kv__SortResult *result)
     }
     result->n_present = result->n_values = n * width;
     result->present = kv_reply_alloc(sorting->machine, n * width * sizeof *result->present);
-    result->values = kv_reply_alloc(sorting->machine, n * width * sizeof *result->values);
+    sorting->values = kv_reply_alloc(sorting->machine, n * width * sizeof *sorting->values);
     for (size_t column = 0; column < width; column++) {
         const struct pattern pattern = command->n_get > 0 ? parse_pattern(command->get[column])
                                                           : (struct pattern){.is_element = true};
 
         for (size_t row = 0; row < n; row++) {
             const size_t i = command->descending ? sorting->n - 1 - first - row : first + row;
-            struct kv_slice value = {0};
-            const int found = look_up(sorting, &pattern, sorting->items[i].element, &value);
+            const int found = look_up(sorting,
+                                      &pattern,
+                                      sorting->items[i].element,
+                                      &sorting->values[row * width + column]);
 
             if (found < 0) {
                 return found;
             }
             result->present[row * width + column] = found;
-            result->values[row * width + column] =
-                found ? kv_proto_of_slice(value) : (ProtobufCBinaryData){0, NULL};
         }
     }
     return 0;
 }
 
-static uint64_t bytes_of(const Kv__SortResult *result, uint64_t overhead_bytes)
+static uint64_t
+bytes_of(const struct sorting *sorting, const Kv__SortResult *result, uint64_t overhead_bytes)
 {
     uint64_t bytes = 0;
 
     for (size_t i = 0; i < result->n_values; i++) {
-        bytes += result->values[i].len + overhead_bytes;
+        bytes += sorting->values[i].size + overhead_bytes;
     }
     return bytes;
 }
@@ -374,7 +411,8 @@ static int store(const struct sorting *sorting, Kv__SortResult *result)
     int status = kv_machine_work(machine, result->n_values, answer);
 
     if (status == 0) {
-        status = kv_machine_check_written(machine, bytes_of(result, RECORD_OVERHEAD_BYTES), answer);
+        status = kv_machine_check_written(
+            machine, bytes_of(sorting, result, RECORD_OVERHEAD_BYTES), answer);
     }
     if (status != 0) {
         return status;
@@ -382,8 +420,10 @@ static int store(const struct sorting *sorting, Kv__SortResult *result)
     kv_collection_create(
         &machine->store, kv_slice_of_proto(sorting->command->store), KV_MACHINE_TYPE_LIST, &list);
     for (size_t i = 0; i < result->n_values && status == 0; i++) {
+        union kv_ref_memory memory;
+
         status = kv_machine_list_insert(
-            &list, i, kv_slice_of_proto(result->values[i]), &answer->refusal);
+            &list, i, kv_ref_read(sorting->values[i], &memory), &answer->refusal);
     }
     if (status == 0) {
         kv_collection_commit(&list);
@@ -391,6 +431,22 @@ static int store(const struct sorting *sorting, Kv__SortResult *result)
         result->n_present = result->n_values = 0;
     }
     return status;
+}
+
+static int give(const struct sorting *sorting, Kv__SortResult *result)
+{
+    struct kv_machine *machine = sorting->machine;
+
+    if (bytes_of(sorting, result, VALUE_OVERHEAD_BYTES) > kv_reply_room(machine)) {
+        return kv_reply_too_large(machine, sorting->answer, "give a limit, or store the result");
+    }
+    result->values = kv_reply_alloc(machine, result->n_values * sizeof *result->values);
+    for (size_t i = 0; i < result->n_values; i++) {
+        kv_fiber_step();
+        result->values[i] =
+            kv_proto_of_slice(kv_ref_copy(sorting->values[i], &machine->store.copies));
+    }
+    return 0;
 }
 
 int kv_run_sort(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
@@ -406,10 +462,8 @@ int kv_run_sort(struct kv_machine *machine, const Kv__Request *request, struct k
     if (status == 0) {
         status = project(&sorting, result);
     }
-    if (status == 0 && sorting.command->store.len > 0) {
-        status = store(&sorting, result);
-    } else if (status == 0 && bytes_of(result, VALUE_OVERHEAD_BYTES) > kv_reply_room(machine)) {
-        status = kv_reply_too_large(machine, answer, "give a limit, or store the result");
+    if (status == 0) {
+        status = sorting.command->store.len > 0 ? store(&sorting, result) : give(&sorting, result);
     }
     if (status == 0) {
         answer->reply.result_case = KV__REPLY__RESULT_SORT;

@@ -104,6 +104,10 @@ Kv__StreamId *kv_reply_id(struct kv_machine *machine, struct kv_streams_id id);
 /* `entry` may be NULL, for the id alone. */
 Kv__StreamEntry *
 kv_reply_entry(struct kv_machine *machine, struct kv_streams_id id, const struct kv_record *entry);
+/* The same, and of a copy it keeps only the value: `entry` is not valid afterwards. */
+Kv__StreamEntry *kv_reply_take_entry(struct kv_machine *machine,
+                                     struct kv_streams_id id,
+                                     const struct kv_record *entry);
 Kv__StreamPending *kv_reply_pending(struct kv_machine *machine,
                                     const struct kv_groups_pending *pending);
 /* Without counts, as is the next one. */

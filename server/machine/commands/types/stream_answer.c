@@ -163,7 +163,7 @@ int kv_commit_stream(struct kv_machine *machine,
 
 struct kv_streams_cost kv_cost_of_entry(const struct kv_record *entry)
 {
-    const size_t n = entry ? kv_streams_entry_strings(entry) : 0;
+    const size_t n = entry ? kv_streams_entry_strings(kv_record_value(entry)) : 0;
 
     /* Tag and size of a string take at most one byte more than its size does in the record. */
     return (struct kv_streams_cost){ENTRY_OVERHEAD_BYTES + (entry ? entry->value_size + n : 0),
@@ -229,21 +229,50 @@ Kv__StreamId *kv_reply_id(struct kv_machine *machine, struct kv_streams_id id)
     return message;
 }
 
-Kv__StreamEntry *
-kv_reply_entry(struct kv_machine *machine, struct kv_streams_id id, const struct kv_record *entry)
+/* An empty value is that of no entry. */
+static Kv__StreamEntry *
+reply_value(struct kv_machine *machine, struct kv_streams_id id, struct kv_slice value)
 {
-    Kv__StreamEntry *message = kv_reply_alloc(machine, sizeof *message);
+    /* One block has less padding than two. */
+    struct {
+        Kv__StreamEntry entry;
+        Kv__StreamId id;
+    } *both = kv_reply_alloc(machine, sizeof *both);
+    Kv__StreamEntry *message = &both->entry;
 
     kv__stream_entry__init(message);
-    message->id = kv_reply_id(machine, id);
-    if (entry) {
-        message->n_pairs = kv_streams_entry_strings(entry);
+    kv__stream_id__init(&both->id);
+    both->id.ms = id.ms;
+    both->id.sequence = id.sequence;
+    message->id = &both->id;
+    if (value.size > 0) {
+        message->n_pairs = kv_streams_entry_strings(value);
         message->pairs = kv_reply_alloc(machine, message->n_pairs * sizeof *message->pairs);
         /* kv_entry_work() has counted the other half of them. */
         machine->store.held.scratch_bytes += message->n_pairs * sizeof(uint64_t);
-        kv_streams_entry_unpack(entry, message->pairs);
+        kv_streams_entry_unpack(value, message->pairs);
     }
     return message;
+}
+
+Kv__StreamEntry *
+kv_reply_entry(struct kv_machine *machine, struct kv_streams_id id, const struct kv_record *entry)
+{
+    return reply_value(machine, id, entry ? kv_record_value(entry) : kv_slice_of(NULL, 0));
+}
+
+Kv__StreamEntry *kv_reply_take_entry(struct kv_machine *machine,
+                                     struct kv_streams_id id,
+                                     const struct kv_record *entry)
+{
+    struct kv_copies *copies = &machine->store.copies;
+    size_t mark;
+
+    if (!entry) {
+        return kv_reply_entry(machine, id, NULL);
+    }
+    mark = kv_copies_mark_before(copies, entry);
+    return reply_value(machine, id, kv_copies_keep_part(copies, mark, kv_record_value(entry)));
 }
 
 Kv__StreamPending *kv_reply_pending(struct kv_machine *machine,
@@ -307,7 +336,7 @@ void kv_collect_entries(struct kv_streams_room *room,
             KV_REPLY_APPEND(machine,
                             result,
                             entries,
-                            kv_reply_entry(machine, kv_streams_id_of_element(entry), entry));
+                            kv_reply_take_entry(machine, kv_streams_id_of_element(entry), entry));
         }
     }
 }

@@ -117,7 +117,7 @@ static void dump_entries(struct dump *dump, struct kv_streams_id from)
             KV_REPLY_APPEND(machine,
                             dump->result->content,
                             entries,
-                            kv_reply_entry(machine, kv_streams_id_of_element(live), live));
+                            kv_reply_take_entry(machine, kv_streams_id_of_element(live), live));
         }
     }
 }

@@ -253,7 +253,10 @@ int kv_run_stream_delete(struct kv_machine *machine,
     status =
         status ? status : kv_begin_outcomes(machine, command->each ? command->n_ids : 0, answer);
     for (size_t i = 0; i < command->n_ids && status == 0; i++) {
+        const size_t mark = kv_copies_mark(&machine->store.copies);
+
         kv_add_outcome(answer, delete_entry(&deletion, command, i));
+        kv_copies_rewind(&machine->store.copies, mark);
         if (deletion.n_groups > 0 || command->ack) {
             status = take_step(&deletion, deletion.n_groups);
         }

@@ -29,7 +29,7 @@ static bool is_wanted(const struct info *info, size_t n)
 static Kv__StreamEntry *describe_entry(struct info *info, const struct kv_record *entry)
 {
     return entry && kv_room_demand(&info->room, kv_cost_of_entry(entry))
-               ? kv_reply_entry(info->room.machine, kv_streams_id_of_element(entry), entry)
+               ? kv_reply_take_entry(info->room.machine, kv_streams_id_of_element(entry), entry)
                : NULL;
 }
 

@@ -207,7 +207,7 @@ static void deliver_again(struct kv_streams_room *room,
             result->more = true;
             return;
         }
-        KV_REPLY_APPEND(machine, result, entries, kv_reply_entry(machine, pending.id, entry));
+        KV_REPLY_APPEND(machine, result, entries, kv_reply_take_entry(machine, pending.id, entry));
         result->entries[result->n_entries - 1]->deleted = !entry;
         if (entry) {
             pending.delivered_ms = kv_streams_now_ms(machine);

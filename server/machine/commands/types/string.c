@@ -340,6 +340,7 @@ int kv_run_put(struct kv_machine *machine, const Kv__Request *request, struct kv
 {
     const Kv__Put *put = request->put;
     struct kv_slice key = kv_slice_of_proto(put->key);
+    const size_t mark = kv_copies_mark(&machine->store.copies);
     const struct kv_record *record = kv_store_get(&machine->store, key);
     struct kv_string before;
     struct kv_life life;
@@ -383,6 +384,9 @@ int kv_run_put(struct kv_machine *machine, const Kv__Request *request, struct kv
         kv_put_string(machine, key, kv_slice_of_proto(put->value), &life);
     }
     answer->result.put.version = record ? (int64_t)record->version + 1 : 1;
+    if (!put->return_previous) {
+        kv_copies_rewind(&machine->store.copies, mark);
+    }
     return 0;
 }
 
@@ -672,6 +676,7 @@ int kv_run_get_many(struct kv_machine *machine,
     result->present = kv_reply_alloc(machine, result->n_present * sizeof *result->present);
     result->values = kv_reply_alloc(machine, result->n_values * sizeof *result->values);
     for (size_t i = 0; i < command->n_keys && status == 0; i++) {
+        const size_t mark = kv_copies_mark(&machine->store.copies);
         const struct kv_record *record = kv_store_get_at(
             &machine->store, kv_slice_of_proto(command->keys[i]), command->at_revision);
         struct kv_string string = {0};
@@ -683,7 +688,8 @@ int kv_run_get_many(struct kv_machine *machine,
         if (status == 0 && bytes <= kv_reply_room(machine)) {
             status = kv_string_text(machine, &string, answer, &text);
         }
-        result->values[i] = kv_proto_of_slice(text);
+        result->values[i] =
+            kv_proto_of_slice(kv_copies_keep_part(&machine->store.copies, mark, text));
     }
     if (status != 0) {
         return status;

@@ -14,8 +14,7 @@ enum { RECORD_OVERHEAD_BYTES = 56 };
 
 /* A member as a source has it, or as several have it together. */
 struct found {
-    struct kv_machine_zset_member
-        at; /* borrowed from records that stay until the end of the entry */
+    struct kv_machine_zset_item at;
     size_t source;
 };
 
@@ -73,10 +72,8 @@ static int open_source(const struct combination *all, size_t source, struct kv_c
 /* Members of a set have the score 1. */
 static bool find_score(struct kv_collection *source, struct kv_slice member, double *ret_score)
 {
-    struct kv_slice value;
-
     *ret_score = 1;
-    return source->type == KV_MACHINE_TYPE_SET ? kv_map_find(source, member, &value)
+    return source->type == KV_MACHINE_TYPE_SET ? kv_map_has(source, member)
                                                : kv_machine_zset_find(source, member, ret_score);
 }
 
@@ -137,12 +134,12 @@ static void add_item(struct combination *all, struct found item)
 static int append_set(struct combination *all, struct kv_collection *set, size_t source)
 {
     struct kv_map_cursor cursor;
-    struct kv_element element;
+    struct kv_ref name;
     int status = 0;
 
     kv_map_seek(set, kv_slice_of(NULL, 0), &cursor);
-    while (status == 0 && kv_map_next(&cursor, &element)) {
-        add_item(all, (struct found){{element.name, 1}, source});
+    while (status == 0 && kv_map_next_name(&cursor, &name)) {
+        add_item(all, (struct found){{name, 1}, source});
         status = kv_machine_work(all->machine, cursor.n_visited, all->answer);
         cursor.n_visited = 0;
     }
@@ -152,7 +149,7 @@ static int append_set(struct combination *all, struct kv_collection *set, size_t
 /* All members of a source behind those that are there. */
 static int append(struct combination *all, size_t source)
 {
-    struct kv_machine_zset_member *members;
+    struct kv_machine_zset_item *members;
     struct kv_collection zset;
     int status = open_source(all, source, &zset);
 
@@ -177,7 +174,7 @@ static int append(struct combination *all, size_t source)
 static int compare_found(const void *a, const void *b)
 {
     const struct found *x = a, *y = b;
-    int order = kv_slice_compare(x->at.member, y->at.member);
+    int order = kv_ref_compare(&x->at.member, &y->at.member);
 
     kv_fiber_step();
     return order != 0 ? order : (x->source > y->source) - (x->source < y->source);
@@ -199,8 +196,8 @@ static int unite(struct combination *all)
         struct found *item = &all->items[i];
 
         item->at.score = weigh(all, item->source, item->at.score);
-        if (kept > 0 && kv_slice_equal(all->items[kept - 1].at.member, item->at.member)) {
-            struct kv_machine_zset_member *total = &all->items[kept - 1].at;
+        if (kept > 0 && kv_ref_compare(&all->items[kept - 1].at.member, &item->at.member) == 0) {
+            struct kv_machine_zset_item *total = &all->items[kept - 1].at;
 
             total->score = aggregate(all, total->score, item->at.score);
         } else {
@@ -243,12 +240,10 @@ static int filter(struct combination *all, size_t source, bool has)
     }
     for (size_t i = 0; i < all->n && status == 0; i++) {
         struct found *item = &all->items[i];
-        const size_t mark = kv_copies_mark(&all->machine->store.copies);
+        union kv_ref_memory memory;
         double score;
-        const bool is_there = find_score(&zset, item->at.member, &score);
 
-        kv_copies_rewind(&all->machine->store.copies, mark);
-        if (is_there != has) {
+        if (find_score(&zset, kv_ref_read(item->at.member, &memory), &score) != has) {
             continue;
         }
         if (has) {
@@ -291,7 +286,7 @@ static int subtract(struct combination *all)
 
 int kv_store_zset(struct kv_machine *machine,
                   ProtobufCBinaryData key,
-                  const struct kv_machine_zset_member *members,
+                  const struct kv_machine_zset_item *members,
                   size_t n,
                   struct kv_answer *answer)
 {
@@ -310,16 +305,18 @@ int kv_store_zset(struct kv_machine *machine,
     }
     kv_collection_create(&machine->store, kv_slice_of_proto(key), KV_MACHINE_TYPE_ZSET, &zset);
     for (size_t i = 0; i < n; i++) {
-        (void)kv_machine_zset_put(&zset, members[i].member, members[i].score);
+        union kv_ref_memory memory;
+
+        (void)kv_machine_zset_put(&zset, kv_ref_read(members[i].member, &memory), members[i].score);
     }
     kv_collection_commit(&zset);
     answer->result.zset_members.stored = n;
     return 0;
 }
 
-static struct kv_machine_zset_member *members_of(const struct combination *all)
+static struct kv_machine_zset_item *members_of(const struct combination *all)
 {
-    struct kv_machine_zset_member *members = kv_reply_alloc(all->machine, all->n * sizeof *members);
+    struct kv_machine_zset_item *members = kv_reply_alloc(all->machine, all->n * sizeof *members);
 
     for (size_t i = 0; i < all->n; i++) {
         members[i] = all->items[i].at;
@@ -330,23 +327,26 @@ static struct kv_machine_zset_member *members_of(const struct combination *all)
 static int give(const struct combination *all)
 {
     Kv__ZSetMembersResult *result = &all->answer->result.zset_members;
-    struct kv_machine_zset_member *sorted = members_of(all);
+    struct kv_machine_zset_item *sorted = members_of(all);
     Kv__ZSetMember *members = kv_reply_alloc(all->machine, all->n * sizeof *members);
     uint64_t bytes = 0;
 
     for (size_t i = 0; i < all->n; i++) {
-        sorted[i].score += 0.0; /* no -0 */
         bytes += sorted[i].member.size + MEMBER_OVERHEAD_BYTES;
     }
     if (bytes > kv_reply_room(all->machine)) {
         return kv_reply_too_large(all->machine, all->answer, "store it, and read that in pieces");
+    }
+    for (size_t i = 0; i < all->n; i++) {
+        sorted[i].member = kv_ref_of(kv_ref_copy(sorted[i].member, &all->machine->store.copies));
+        sorted[i].score += 0.0; /* no -0 */
     }
     kv_machine_zset_sort(sorted, all->n, false);
     result->n_members = all->n;
     result->members = kv_reply_alloc(all->machine, all->n * sizeof *result->members);
     for (size_t i = 0; i < all->n; i++) {
         kv__zset_member__init(&members[i]);
-        members[i].member = kv_proto_of_slice(sorted[i].member);
+        members[i].member = kv_proto_of(sorted[i].member.data, sorted[i].member.size);
         members[i].score = sorted[i].score;
         result->members[i] = &members[i];
     }

@@ -300,7 +300,7 @@ static int store_part(struct kv_machine *machine,
 {
     const uint64_t n = part->to - part->from;
     struct kv_machine_zset_cursor cursor;
-    struct kv_machine_zset_member *members;
+    struct kv_machine_zset_item *members;
     int status = 0;
 
     if (n > machine->settings.work_elements) {
@@ -315,7 +315,7 @@ static int store_part(struct kv_machine *machine,
         seek_part(part, &cursor);
     }
     for (uint64_t i = 0; i < n && status == 0; i++) {
-        kv_machine_zset_next(&cursor, &members[i]);
+        kv_machine_zset_next_item(&cursor, &members[i]);
         status = kv_held_check(&machine->store.held, 0, &answer->refusal);
     }
     return status ? status : kv_store_zset(machine, key, members, n, answer);

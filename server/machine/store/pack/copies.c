@@ -79,15 +79,24 @@ static size_t size_of(const struct kv_record *record)
 struct kv_record *kv_copies_end(struct kv_copies *copies, struct kv_record *record)
 {
     copies->used += size_of(record);
+    copies->newest.record = NULL;
     return record;
+}
+
+size_t kv_copies_mark_before(const struct kv_copies *copies, const struct kv_record *record)
+{
+    const size_t mark = copies->used - size_of(record);
+
+    return size_of(record) <= copies->used && memory_at(copies, mark) == record ? mark
+                                                                                : copies->used;
 }
 
 const struct kv_record *
 kv_copies_keep(struct kv_copies *copies, const struct kv_record *record, void **slot)
 {
-    const size_t mark = copies->used - size_of(record);
+    const size_t mark = kv_copies_mark_before(copies, record);
 
-    if (size_of(record) > copies->used || memory_at(copies, mark) != record) {
+    if (mark == copies->used) {
         return record;
     }
     if (*slot) {
@@ -96,6 +105,7 @@ kv_copies_keep(struct kv_copies *copies, const struct kv_record *record, void **
     } else {
         *slot = memory_at(copies, mark);
         copies->used = mark + KV_RECORD_COPY_BYTES;
+        copies->newest.record = NULL;
     }
     return *slot;
 }
@@ -109,5 +119,34 @@ void kv_copies_drop(struct kv_copies *copies, size_t mark)
     }
 #endif
     copies->used = mark;
+    copies->newest.record = NULL;
     keep_chunks(copies, mark / CHUNK_BYTES + CHUNKS_KEPT);
+}
+
+static bool lies_after(const struct kv_copies *copies, size_t mark, const void *data)
+{
+    for (size_t at = mark; at < copies->used; at += left_in_chunk(at)) {
+        if ((uintptr_t)data - (uintptr_t)memory_at(copies, at) < left_in_chunk(at)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+struct kv_slice kv_copies_drop_but(struct kv_copies *copies, size_t mark, struct kv_slice part)
+{
+    uint8_t *place;
+
+    mark = kv_max_size(mark, copies->held);
+    if (part.size == 0 || !lies_after(copies, mark, part.data)) {
+        kv_copies_drop(copies, mark);
+        return part;
+    }
+    /* The first copy after the mark began there. */
+    if (left_in_chunk(mark) < KV_RECORD_COPY_BYTES) {
+        mark += left_in_chunk(mark);
+    }
+    place = memmove(memory_at(copies, mark), part.data, part.size);
+    kv_copies_drop(copies, mark + (part.size + 7) / 8 * 8);
+    return kv_slice_of(place, part.size);
 }

@@ -18,6 +18,13 @@ struct kv_copies {
     size_t n_chunks;
     size_t used; /* bytes, with the unused ends of chunks */
     size_t held; /* of these: no rewind gives them back */
+    /* The newest copy and its origin, if it is a whole row of a pack (ref.h). */
+    struct {
+        const struct kv_record *record; /* NULL: it is none */
+        const struct kv_table *pack;
+        size_t row;
+    } newest;
+    bool is_sparing; /* references replace copies from the first one on; tests set it */
 };
 
 void kv_copies_deinit(struct kv_copies *copies);
@@ -33,11 +40,15 @@ struct kv_record *kv_copies_end(struct kv_copies *copies, struct kv_record *reco
 const struct kv_record *
 kv_copies_keep(struct kv_copies *copies, const struct kv_record *record, void **slot);
 void kv_copies_drop(struct kv_copies *copies, size_t mark);
+struct kv_slice kv_copies_drop_but(struct kv_copies *copies, size_t mark, struct kv_slice part);
 
 static inline size_t kv_copies_mark(const struct kv_copies *copies)
 {
     return copies->used;
 }
+
+/* Returns the mark before the record if that is the newest copy, else the present one. */
+size_t kv_copies_mark_before(const struct kv_copies *copies, const struct kv_record *record);
 
 /* Gives back the copies that were made since the mark. */
 static inline void kv_copies_rewind(struct kv_copies *copies, size_t mark)
@@ -45,6 +56,14 @@ static inline void kv_copies_rewind(struct kv_copies *copies, size_t mark)
     if (copies->used > mark) {
         kv_copies_drop(copies, mark);
     }
+}
+
+/* Gives back the copies that were made since the mark, but for a part of one record. Returns where
+ * the part is now. Takes any other bytes, too. */
+static inline struct kv_slice
+kv_copies_keep_part(struct kv_copies *copies, size_t mark, struct kv_slice part)
+{
+    return copies->used > mark ? kv_copies_drop_but(copies, mark, part) : part;
 }
 
 /* Keeps all copies up to now until the next reset. */

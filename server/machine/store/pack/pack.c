@@ -149,8 +149,7 @@ get_value(const struct kv_table *pack, size_t row, const uint64_t *numbers, uint
     return at;
 }
 
-/* The record has KV_RECORD_COPY_BYTES. */
-static KV_FLAT void unpack(const struct kv_table *pack, size_t row, struct kv_record *record)
+KV_FLAT void kv_pack_unpack(const struct kv_table *pack, size_t row, struct kv_record *record)
 {
     uint64_t numbers[KV_TABLE_NUMBERS_MAX];
     size_t key_size, value_size;
@@ -184,8 +183,11 @@ kv_pack_copy(const struct kv_table *pack, size_t row, struct kv_copies *copies)
 {
     struct kv_record *record = kv_copies_begin(copies);
 
-    unpack(pack, row, record);
-    return kv_copies_end(copies, record);
+    kv_pack_unpack(pack, row, record);
+    copies->newest.record = kv_copies_end(copies, record);
+    copies->newest.pack = pack;
+    copies->newest.row = row;
+    return record;
 }
 
 struct kv_record *kv_pack_extract(const struct kv_table *pack, size_t row, struct kv_slabs *slabs)
@@ -196,7 +198,7 @@ struct kv_record *kv_pack_extract(const struct kv_table *pack, size_t row, struc
     } copy;
     size_t size;
 
-    unpack(pack, row, &copy.record);
+    kv_pack_unpack(pack, row, &copy.record);
     size = kv_record_size(&copy.record);
     return memcpy(kv_slabs_alloc(slabs, size), &copy, size);
 }

@@ -16,6 +16,8 @@ static inline bool kv_pack_takes(const struct kv_record *record)
 /* The records stay the caller's. Never NULL. */
 struct kv_table *kv_pack_new(struct kv_record *const *records, size_t n, struct kv_slabs *slabs);
 struct kv_record *kv_pack_copy(const struct kv_table *pack, size_t row, struct kv_copies *copies);
+/* The record has KV_RECORD_COPY_BYTES. */
+void kv_pack_unpack(const struct kv_table *pack, size_t row, struct kv_record *record);
 /* Returns the row as a record of its own. */
 struct kv_record *kv_pack_extract(const struct kv_table *pack, size_t row, struct kv_slabs *slabs);
 int64_t kv_pack_mod_revision(const struct kv_table *pack, size_t row);

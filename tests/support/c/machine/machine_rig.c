@@ -42,6 +42,7 @@ void machine_rig_open(struct machine_rig *rig, uint64_t seed)
                                 .checks = true};
     assert_int_equal(kv_machine_open(&rig->machine), 0);
     rig->machine->store.history.chunk_bits = 1 + (unsigned)((seed + 3) % 6);
+    rig->machine->store.copies.is_sparing = seed % 2 == 1;
 }
 
 static void assert_same_reply(const Kv__Reply *a, const Kv__Reply *b)
