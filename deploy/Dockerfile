@@ -1,10 +1,10 @@
 # Build from the project's root: docker build -f deploy/Dockerfile -t kvd .
 # DEBIAN_MIRROR: a mirror to use in place of the base image's own.
-FROM debian:bookworm-slim AS base
+FROM debian:trixie-slim AS base
 ARG DEBIAN_MIRROR=
 RUN if [ -n "$DEBIAN_MIRROR" ]; then \
         rm -f /etc/apt/sources.list.d/debian.sources; \
-        echo "deb $DEBIAN_MIRROR bookworm main" > /etc/apt/sources.list; \
+        echo "deb $DEBIAN_MIRROR trixie main" > /etc/apt/sources.list; \
     fi
 
 FROM base AS packages

@@ -2,11 +2,11 @@
 #   docker build -f deploy/portable/Dockerfile --output build .
 # The first steps and the arguments are those of deploy/Dockerfile, so the two share their cache.
 # That file compiles in other defaults.
-FROM debian:bookworm-slim AS build
+FROM debian:trixie-slim AS build
 ARG DEBIAN_MIRROR=
 RUN if [ -n "$DEBIAN_MIRROR" ]; then \
         rm -f /etc/apt/sources.list.d/debian.sources; \
-        echo "deb $DEBIAN_MIRROR bookworm main" > /etc/apt/sources.list; \
+        echo "deb $DEBIAN_MIRROR trixie main" > /etc/apt/sources.list; \
     fi
 COPY deploy/deps /src/deploy/
 RUN /src/deploy/deps --build --package && rm -rf /var/lib/apt/lists/*

@@ -25,7 +25,7 @@ from kvcluster import KVCTL, LONG, ROOT, run_kvctl
 from pods import Pods
 
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
-IMAGE = "debian:bookworm-slim"
+IMAGE = "debian:trixie-slim"
 
 
 def wait_for(what, condition, timeout_s=60):
@@ -145,7 +145,7 @@ def make_base_image(docker):
     if not mirror:
         pytest.skip("this machine has no Debian mirror to make the base image from")
     make = subprocess.run(
-        f"set -o pipefail; mmdebstrap --quiet --variant=minbase --dpkgopt=force-unsafe-io {slim} bookworm - {mirror} |"
+        f"set -o pipefail; mmdebstrap --quiet --variant=minbase --dpkgopt=force-unsafe-io {slim} trixie - {mirror} |"
         f" docker import -c 'CMD [\"bash\"]' - {IMAGE}",
         shell=True, executable="/bin/bash", env=docker.environment, capture_output=True, text=True)
     if make.returncode != 0:
