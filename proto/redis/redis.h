@@ -16,6 +16,7 @@
 #include "common/bytes.h"
 #include "common/limits.h"
 #include "common/list.h"
+#include "common/memory/pieces.h"
 #include "common/text/number.h"
 #include "proto/kv.pb-c.h"
 #include "proto/redis/admin/tracking.h"
@@ -60,9 +61,10 @@ int64_t kv_redis_read(struct kv_redis_reader *reader,
 /* Where an answer is written to. Once a write has failed all later ones do nothing. */
 struct kv_redis_out {
     struct kv_buf *to;
-    uint8_t protocol; /* 2 or 3 */
-    int status;       /* 0, KV_TOO_LARGE (the maximum of `to`) or KV_NO_MEMORY */
-    uint64_t steps;   /* computed for this answer: the commands of an EXEC share a limit */
+    struct kv_pieces *pieces; /* of `to`; NULL: it gets the whole answer */
+    uint8_t protocol;         /* 2 or 3 */
+    int status;               /* 0, KV_TOO_LARGE (the maximum of `to`) or KV_NO_MEMORY */
+    uint64_t steps;           /* computed for this answer: the commands of an EXEC share a limit */
     /* Of a script's call: the memory that its command has left. A call that needs more says so. */
     uint64_t room_bytes; /* 0: no bound */
     bool lacks_room;
@@ -75,6 +77,14 @@ void kv_redis_write_text(struct kv_redis_out *out, const char *text);
 void kv_redis_write_error(struct kv_redis_out *out, const char *format, ...) KV_PRINTF(2, 3);
 void kv_redis_write_integer(struct kv_redis_out *out, int64_t value);
 void kv_redis_write_bulk(struct kv_redis_out *out, struct kv_slice bytes);
+/* With out->pieces, in place of an empty value: the part of a string that the reply has left out.
+ */
+void kv_redis_write_left_out(struct kv_redis_out *out,
+                             struct kv_slice key,
+                             int64_t first,
+                             int64_t last);
+/* An integer that is the whole answer, and is summed over the pages of a read. */
+void kv_redis_write_total(struct kv_redis_out *out, size_t n);
 void kv_redis_write_string(struct kv_redis_out *out, const char *string);
 /* The digits of a number as a string. */
 void kv_redis_write_digits(struct kv_redis_out *out, int64_t value);
@@ -296,6 +306,8 @@ void kv_redis_refuse(struct kv_redis_call *call,
 void kv_redis_render(const struct kv_redis_call *call,
                      const Kv__Reply *reply,
                      struct kv_redis_out *out);
+/* Tells what kv_redis_render() can do with out->pieces for this call. */
+enum kv_pieces_use kv_redis_pieces_use(const struct kv_redis_call *call);
 /* On the connection's thread, when the answer is there: what the client remembers of it. */
 void kv_redis_learn(struct kv_redis_client *client, const struct kv_redis_call *call);
 

@@ -19,7 +19,10 @@ static uint8_t *reserve(struct kv_redis_out *out, size_t size)
     if (out->status == 0 && to->capacity - to->size >= size) {
         return to->data + to->size;
     }
-    if (out->status == 0) {
+    if (out->status == 0 && out->pieces) {
+        out->status = out->pieces->ops->reserve(out->pieces, size);
+        p = out->status == 0 ? to->data + to->size : NULL;
+    } else if (out->status == 0) {
         p = kv_buf_reserve(to, size);
         out->status = p ? 0 : to->max_size - to->size < size ? KV_TOO_LARGE : KV_NO_MEMORY;
     }
@@ -102,10 +105,28 @@ void kv_redis_write_integer(struct kv_redis_out *out, int64_t value)
     write_head(out, ':', value);
 }
 
+/* bytes NULL: those of the string that is open. */
+static KV_APART void write_long_bulk(struct kv_redis_out *out, const uint8_t *bytes, size_t size)
+{
+    struct kv_pieces *pieces = out->pieces;
+
+    write_head(out, '$', (int64_t)size);
+    if (out->status == 0) {
+        out->status = bytes ? pieces->ops->append(pieces, kv_slice_of(bytes, size))
+                            : pieces->ops->append_string(pieces);
+    }
+    kv_redis_write_raw(out, kv_slice_str("\r\n"));
+}
+
 void kv_redis_write_bulk(struct kv_redis_out *out, struct kv_slice bytes)
 {
-    uint8_t *p = reserve(out, HEAD_BYTES_MAX + bytes.size + 2);
+    uint8_t *p;
 
+    if (bytes.size > KV_PIECES_UNSPLIT_BYTES_MAX && out->pieces) {
+        write_long_bulk(out, bytes.data, bytes.size);
+        return;
+    }
+    p = reserve(out, HEAD_BYTES_MAX + bytes.size + 2);
     if (p) {
         p = put_head(p, '$', (int64_t)bytes.size);
         if (bytes.size > 0) {
@@ -114,6 +135,14 @@ void kv_redis_write_bulk(struct kv_redis_out *out, struct kv_slice bytes)
         memcpy(p + bytes.size, "\r\n", 2);
         out->to->size = (size_t)(p + bytes.size + 2 - out->to->data);
     }
+}
+
+void kv_redis_write_left_out(struct kv_redis_out *out,
+                             struct kv_slice key,
+                             int64_t first,
+                             int64_t last)
+{
+    write_long_bulk(out, NULL, out->pieces->ops->open_string(out->pieces, key, first, last));
 }
 
 void kv_redis_write_string(struct kv_redis_out *out, const char *string)
@@ -162,19 +191,44 @@ void kv_redis_write_double(struct kv_redis_out *out, double value)
     }
 }
 
+static KV_APART void add_page(struct kv_pieces *pieces, char type, size_t n)
+{
+    uint8_t head[HEAD_BYTES_MAX];
+
+    pieces->wants_head = false;
+    pieces->n_items += n;
+    pieces->ops->set_head(
+        pieces, kv_slice_of(head, (size_t)(put_head(head, type, (int64_t)pieces->n_items) - head)));
+}
+
+/* The first number of a page is a part of that of the whole answer. */
+static inline void write_count(struct kv_redis_out *out, char type, size_t n)
+{
+    if (out->pieces && out->pieces->wants_head) {
+        add_page(out->pieces, type, n);
+    } else {
+        write_head(out, type, (int64_t)n);
+    }
+}
+
+void kv_redis_write_total(struct kv_redis_out *out, size_t n)
+{
+    write_count(out, ':', n);
+}
+
 void kv_redis_write_array(struct kv_redis_out *out, size_t n)
 {
-    write_head(out, '*', (int64_t)n);
+    write_count(out, '*', n);
 }
 
 void kv_redis_write_map(struct kv_redis_out *out, size_t n)
 {
-    write_head(out, out->protocol < 3 ? '*' : '%', (int64_t)(out->protocol < 3 ? 2 * n : n));
+    write_count(out, out->protocol < 3 ? '*' : '%', out->protocol < 3 ? 2 * n : n);
 }
 
 void kv_redis_write_set(struct kv_redis_out *out, size_t n)
 {
-    write_head(out, out->protocol < 3 ? '*' : '~', (int64_t)n);
+    write_count(out, out->protocol < 3 ? '*' : '~', n);
 }
 
 void kv_redis_write_push(struct kv_redis_out *out, size_t n)

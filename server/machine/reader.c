@@ -17,6 +17,8 @@ struct kv_machine_reader {
     struct kv_tree_pin leases; /* for their deadlines: a read may ask for a ttl */
     struct kv_tree_pin subscribers;
     struct kv_shards shards;
+    struct kv_string string; /* that is open */
+    size_t string_offset;    /* of its next byte */
 };
 
 static bool can_all(Kv__Request *const *operations, size_t n)
@@ -145,6 +147,12 @@ void kv_machine_reader_widen(struct kv_machine_reader *reader)
                   KV_REPLY_MEMORY_BYTES_MAX * (KV_WHOLE_BYTES_MAX / KV_REPLY_BYTES_DEFAULT));
 }
 
+void kv_machine_reader_lift_reply_limit(struct kv_machine_reader *reader)
+{
+    KV_ASSERT(reader->machine.narrow_elements > 0);
+    reader->machine.settings.reply_bytes = INT64_MAX;
+}
+
 void kv_machine_reader_grant(struct kv_machine_reader *reader, uint64_t bytes)
 {
     kv_allowance_grant(&reader->machine, bytes);
@@ -202,14 +210,77 @@ struct kv_machine *kv_machine_reader_machine(struct kv_machine_reader *reader)
     return &reader->machine;
 }
 
+void kv_machine_reader_read_page(struct kv_machine_reader *reader,
+                                 const Kv__Request *request,
+                                 kv_machine_reply_fn fn,
+                                 void *arg)
+{
+    KV_ASSERT(kv_machine_reader_can(request));
+    (void)kv_machine_answer(&reader->machine, request, KV_COMMAND_READ, fn, arg);
+}
+
 void kv_machine_reader_read(struct kv_machine_reader *reader,
                             const Kv__Request *request,
                             kv_machine_reply_fn fn,
                             void *arg)
 {
-    KV_ASSERT(kv_machine_reader_can(request));
-    (void)kv_machine_answer(&reader->machine, request, KV_COMMAND_READ, fn, arg);
+    kv_machine_reader_read_page(reader, request, fn, arg);
     /* Freeing much takes time, which is not to be the core's. */
     kv_arena_deinit(&reader->machine.store.arena);
     kv_copies_deinit(&reader->machine.store.copies);
+}
+
+struct kv_reader_memory kv_machine_reader_memory(const struct kv_machine_reader *reader)
+{
+    const struct kv_store *store = &reader->machine.store;
+
+    return (struct kv_reader_memory){kv_copies_mark(&store->copies),
+                                     store->arena.used_bytes + store->held.script_bytes};
+}
+
+void kv_machine_reader_clamp(struct kv_machine_reader *reader,
+                             struct kv_slice key,
+                             int64_t first,
+                             int64_t last,
+                             uint64_t ret_range[2])
+{
+    const struct kv_record *record = kv_store_peek(&reader->machine.store, key);
+
+    kv_clamp_range(
+        record ? kv_record_elements(record) : 0, first, last, &ret_range[0], &ret_range[1]);
+}
+
+void kv_machine_reader_leave_out_strings(struct kv_machine_reader *reader)
+{
+    reader->machine.leaves_out_strings = true;
+}
+
+uint64_t kv_machine_reader_left_out_bytes(const struct kv_machine_reader *reader)
+{
+    return reader->machine.left_out_bytes;
+}
+
+size_t kv_machine_reader_open_string(struct kv_machine_reader *reader,
+                                     struct kv_slice key,
+                                     int64_t first,
+                                     int64_t last)
+{
+    struct kv_store *store = &reader->machine.store;
+    const struct kv_record *record =
+        reader->machine.left_out_bytes > 0 ? kv_store_peek(store, key) : NULL;
+    uint64_t from, to;
+
+    if (!record || !kv_record_is_paged(record)) {
+        return 0;
+    }
+    reader->string = kv_string_open(store, record);
+    kv_clamp_range(reader->string.size, first, last, &from, &to);
+    reader->string_offset = from;
+    return to - from;
+}
+
+void kv_machine_reader_copy_string(struct kv_machine_reader *reader, size_t size, uint8_t *to)
+{
+    kv_string_copy(&reader->machine.store, &reader->string, reader->string_offset, size, to);
+    reader->string_offset += size;
 }

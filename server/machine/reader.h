@@ -20,6 +20,8 @@ void kv_machine_reader_add_dates(const struct kv_machine *machine,
                                  struct kv_machine_reader *reader);
 /* Raises its limits to KV_WHOLE_ELEMENTS_MAX and KV_WHOLE_BYTES_MAX, before the first read. */
 void kv_machine_reader_widen(struct kv_machine_reader *reader);
+/* For a widened reader whose replies only refer to their values: no size is too large. */
+void kv_machine_reader_lift_reply_limit(struct kv_machine_reader *reader);
 /* Lets its reads take so many bytes, if that is more than their allowance. Also while one has
  * paused. */
 void kv_machine_reader_grant(struct kv_machine_reader *reader, uint64_t bytes);
@@ -40,5 +42,34 @@ void kv_machine_reader_read(struct kv_machine_reader *reader,
                             const Kv__Request *request,
                             kv_machine_reply_fn fn,
                             void *arg);
+/* The same for one of many small reads: the next one uses the same memory. */
+void kv_machine_reader_read_page(struct kv_machine_reader *reader,
+                                 const Kv__Request *request,
+                                 kv_machine_reply_fn fn,
+                                 void *arg);
+
+/* --- for an answer in pieces, on the thread that reads --- */
+struct kv_reader_memory {
+    uint64_t charged_bytes; /* to the budget already */
+    uint64_t other_bytes;
+};
+/* Returns what the present reply takes. */
+struct kv_reader_memory kv_machine_reader_memory(const struct kv_machine_reader *reader);
+/* Resolves positions in the collection of a key as ListRange does. Checks no permission. */
+void kv_machine_reader_clamp(struct kv_machine_reader *reader,
+                             struct kv_slice key,
+                             int64_t first,
+                             int64_t last,
+                             uint64_t ret_range[2]);
+/* From now on a reply has an empty value in place of a paged string, which is not copied. */
+void kv_machine_reader_leave_out_strings(struct kv_machine_reader *reader);
+uint64_t kv_machine_reader_left_out_bytes(const struct kv_machine_reader *reader);
+/* As open_string() in common/memory/pieces.h. The key is one that the reply has answered. */
+size_t kv_machine_reader_open_string(struct kv_machine_reader *reader,
+                                     struct kv_slice key,
+                                     int64_t first,
+                                     int64_t last);
+/* Copies the next bytes of that string. */
+void kv_machine_reader_copy_string(struct kv_machine_reader *reader, size_t size, uint8_t *to);
 
 #endif

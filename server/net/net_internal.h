@@ -129,9 +129,10 @@ struct kv_net_room {
      * large replies that wait for that one. */
     _Atomic uint64_t next_id;
     _Atomic uint64_t held_bytes;
-    unsigned n_renderings;        /* core: its replies in the queue of render.h */
-    bool gets_much;               /* core: its last reply was a large one */
-    atomic_bool is_awaited;       /* the core has more and waits for room */
+    uint64_t pieces_id;     /* core: the first request that is answered in pieces, or UINT64_MAX */
+    unsigned n_renderings;  /* core: its replies in the queue of render.h */
+    bool gets_much;         /* core: its last reply was a large one */
+    atomic_bool is_awaited; /* the core has more and waits for room */
     atomic_bool is_reply_awaited; /* so that its requests wait */
     atomic_bool is_told;          /* it is among the server's rooms */
     struct kv_net_room *next_told;
@@ -402,6 +403,8 @@ void kv_net_answer_with(struct kv_net_request *request,
                         int code,
                         int64_t revision,
                         struct kv_buf *answer);
+/* Gives an answer that is not the last, and takes its memory. */
+void kv_net_answer_piece(struct kv_net_request *request, struct kv_buf *piece);
 
 /* --- shards.c --- */
 /* Core, before the answers of a turn leave. Takes NULL. */

@@ -109,6 +109,8 @@ struct kv_protocol {
                  const Kv__Reply *reply,
                  size_t size,
                  struct kv_buf *to);
+    /* Tells what `reply` can do with op.pieces for this long read. NULL: nothing. */
+    enum kv_pieces_use (*pieces_use)(const struct kv_net_request *request);
     /* A reply that another node packed. */
     int (*reply_packed)(const struct kv_net_request *request,
                         struct kv_slice reply,

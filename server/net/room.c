@@ -15,6 +15,7 @@ struct kv_net_room *kv_net_room_new(void)
     if (room) {
         atomic_init(&room->references, 1);
         atomic_init(&room->next_id, UINT64_MAX);
+        room->pieces_id = UINT64_MAX;
     }
     return room;
 }
@@ -76,6 +77,9 @@ kv_net_room_for_reply(struct kv_server *server, struct kv_net_room *room, uint64
                                    ? KV_NET_TURN_BYTES
                                    : 2 * KV_NET_TURN_BYTES + server->turn_largest_bytes)) {
         return KV_REPLY_NEXT_TURN;
+    }
+    if (request_id > room->pieces_id) {
+        return KV_REPLY_WHEN_READ; /* the node asks again after the last piece */
     }
     if (may_have(room, request_id)) {
         return KV_REPLY_NOW;

@@ -235,8 +235,8 @@ static KV_INLINE size_t end_answer(const struct making *making,
     answer->is_packed = making->is_packed;
     answer->final = final;
     request->core_done = final;
-    if (request->op.tracking && code != KV__CODE__PERMISSION && code != KV__CODE__UNAUTHENTICATED &&
-        thread->server->node) {
+    if (request->op.tracking && final && code != KV__CODE__PERMISSION &&
+        code != KV__CODE__UNAUTHENTICATED && thread->server->node) {
         kv_node_track(thread->server->node, &request->op, making->revision);
     }
     return size;
@@ -391,6 +391,19 @@ void kv_net_answer_with(struct kv_net_request *request,
     }
     making.revision = revision;
     end_answer(&making, (unsigned)code, true, status);
+}
+
+void kv_net_answer_piece(struct kv_net_request *request, struct kv_buf *piece)
+{
+    struct making making = {.request = request, .large = calloc(1, sizeof *making.large)};
+
+    if (!making.large) {
+        kv_out_of_memory("an answer to a client");
+    }
+    making.large->buf = *piece;
+    making.to = &making.large->buf;
+    kv_buf_init(piece, piece->max_size);
+    end_answer(&making, KV__CODE__OK, false, 0);
 }
 
 void kv_server_on_reply_long(void *arg, struct kv_op *op, int code, struct kv_buf *answer)

@@ -12,6 +12,7 @@
 #include "common/bytes.h"
 #include "common/limits.h"
 #include "common/list.h"
+#include "common/memory/pieces.h"
 #include "common/memory/shared.h"
 #include "common/status.h"
 #include "proto/kv.pb-c.h"
@@ -72,6 +73,25 @@ struct kv_op_question {
     size_t n_answers;
 };
 
+struct kv_op;
+
+struct kv_pieces_plan {
+    enum kv_pieces_use use;
+    uint64_t first_bytes; /* the most that the first piece should have */
+};
+
+/* How the answer of a long read leaves in pieces (reads/pieces.h). Called on the core. */
+struct kv_op_pieces_ops {
+    struct kv_pieces_plan (*plan)(const struct kv_op *op);
+    /* Takes the memory of the piece. The next one follows kv_node_credit() with its size. After a
+     * credit of UINT64_MAX all pieces follow at once, or the answer ends with an error. */
+    void (*send)(struct kv_op *op, struct kv_buf *piece);
+    /* Gives a buffer that has no memory some for a piece, if there is any. */
+    void (*prepare)(struct kv_op *op, size_t size, struct kv_buf *piece);
+    /* Final, after at least one piece. code: not OK if the answer is incomplete. */
+    void (*end)(struct kv_op *op, int code);
+};
+
 /* One request on its way. The submitter allocates it and keeps request and bytes alive until
  * final(); of one of class SUBSCRIBE only until kv_node_submit() returns, and then a request with
  * its id and command alone. */
@@ -88,6 +108,7 @@ struct kv_op {
     /* For a protocol without pages: makes the answer of a long read on the read worker, which may
      * exceed work-limit and reply-limit. Such an op is not cancelled. NULL: the reply is packed. */
     int (*render)(const struct kv_op *op, const Kv__Reply *reply, struct kv_buf *to);
+    const struct kv_op_pieces_ops *pieces_ops; /* with `render`; NULL: the answer is whole */
     struct kv_view *view; /* of a long read (view.h); NULL: it sees the present state */
     bool is_long;         /* its answer takes long to render, however little it touches */
     /* A progress request: the command, a read, is not run. The reply is OK with a revision up to
@@ -134,7 +155,8 @@ struct kv_op {
     struct kv_node_backup *backup;
     struct kv_node_log_read *log_read;
     struct kv_node_long_read *long_read;
-    void *remote; /* not NULL: it came from another node */
+    struct kv_pieces *pieces; /* for `render`; NULL: it appends the whole answer */
+    void *remote;             /* not NULL: it came from another node */
 };
 
 /* When a read may be answered. */

@@ -214,6 +214,7 @@ struct kv_node {
 
     struct kv_dlist kept_views; /* between two long reads */
     size_t n_kept_views;
+    size_t n_reads_in_pieces;                /* that have sent a piece, and have not ended */
     uint64_t n_long_reads;                   /* that have begun */
     struct kv_retired_machine *retired;      /* former ones, not freed yet */
     struct kv_replica_status replica_status; /* as of the start of the turn */

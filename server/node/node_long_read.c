@@ -6,7 +6,11 @@
  * them may take more than KV_READ_SLICES_MAX slices. The other one is then given up, and begins
  * again when the first has ended. So slow reads delay only each other, and only one takes much
  * memory: the slow read may exceed its allowance, up to the node's free memory. All wait in the
- * list of KV_OP_LONG_READ. */
+ * list of KV_OP_LONG_READ.
+ *
+ * A read whose answer leaves in pieces (reads/pieces.h) cannot begin again after the first one.
+ * From then on it leaves the worker after each slice, and takes its turn with the others. */
+#include "common/assert.h"
 #include "common/fiber.h"
 #include "common/inline.h"
 #include "common/reached.h"
@@ -14,9 +18,17 @@
 #include "server/machine/memory.h"
 #include "server/machine/reader.h"
 #include "server/node/node_internal.h"
+#include "server/node/reads/pieces.h"
 #include "server/node/view.h"
 
 #include <stdlib.h>
+
+enum {
+    /* Each has a fiber, and each turn looks at all of them. */
+    READS_IN_PIECES_MAX = 256,
+    /* So long a client may take for a piece while its view costs others something. */
+    STRAINED_WAIT_MS = 5000,
+};
 
 /* One that is being read. Its op may end meanwhile, unless it is rendered. */
 struct kv_node_long_read {
@@ -35,9 +47,15 @@ struct kv_node_long_read {
     Kv__Request *unpacked;
     struct kv_fiber *fiber;
     unsigned n_slices;
-    bool is_slow;      /* it is the one that may take any number of slices */
-    bool uses_grant;   /* its result has needed more than the allowance */
-    bool is_abandoned; /* it only runs to its end */
+    bool is_slow;                 /* it is the one that may take any number of slices */
+    bool uses_grant;              /* its result has needed more than the allowance */
+    bool is_abandoned;            /* it only runs to its end */
+    struct kv_node_pieces pieces; /* zeros: its answer is whole */
+    bool is_refused;              /* it is abandoned, and does not begin again */
+    bool has_sent;                /* a piece */
+    bool is_hurried;              /* its pieces wait for no credit */
+    bool is_parked;               /* it has sent one, and has no place on the worker now */
+    uint64_t sent_ns;             /* of the last piece */
 };
 
 /* ---------------------------------------------------------------- on the worker */
@@ -56,6 +74,10 @@ static void on_reply(void *arg, Kv__Reply *reply)
 
     read->is_abandoned |= needs_grant(read);
     read->uses_grant = !read->is_abandoned && kv_machine_reader_uses_grant(read->reader);
+    if (!read->is_abandoned && read->pieces.use) {
+        kv_node_pieces_render(&read->pieces, reply);
+        return;
+    }
     size = read->is_abandoned ? 0 : kv_proto_size(&reply->base);
     /* The reply only refers to the values, and may name one many times. */
     if (read->is_abandoned || size > room) {
@@ -101,7 +123,11 @@ static void read_all(void *arg)
     (void)kv_fiber_allow(KV_READ_SLICE_STEPS);
     read->unpacked = kv__request__unpack(NULL, read->request_size, read->request);
     if (read->unpacked) {
-        kv_machine_reader_read(read->reader, read->unpacked, on_reply, read);
+        if (kv_node_pieces_read_pages(&read->pieces, read->unpacked)) {
+            read->is_abandoned |= read->pieces.code != KV__CODE__OK && needs_grant(read);
+        } else {
+            kv_machine_reader_read(read->reader, read->unpacked, on_reply, read);
+        }
         kv__request__free_unpacked(read->unpacked, NULL);
         read->unpacked = NULL;
     }
@@ -125,6 +151,7 @@ static void uncharge(struct kv_node_long_read *read)
 {
     kv_budget_charge(KV_BUDGET_REPLIES, -(int64_t)read->charged_bytes);
     read->charged_bytes = 0;
+    kv_node_pieces_deinit(&read->pieces);
 }
 
 static void free_read(struct kv_node_long_read *read)
@@ -174,15 +201,37 @@ static bool is_unwanted(const struct kv_op *op)
     return op->listener && atomic_load_explicit(&op->listener->has_gone, memory_order_relaxed);
 }
 
+static void finish_pieces(struct kv_node *node, struct kv_node_long_read *read)
+{
+    struct kv_op *op = read->op;
+    struct kv_listener *listener = op->listener;
+    const bool is_complete = !read->is_abandoned && read->has_memory && node->unfit_index == 0;
+
+    node->n_reads_in_pieces--;
+    if (is_complete && read->reply.size > 0) {
+        op->pieces_ops->send(op, &read->reply);
+    }
+    kv_node_release(node, op);
+    op->pieces_ops->end(op, is_complete ? KV__CODE__OK : KV__CODE__BUSY);
+    kv_node_reader_came(node, listener);
+}
+
 static void finish(struct kv_node *node, struct kv_node_long_read *read)
 {
     struct kv_op *op = read->op;
 
     op->long_read = NULL;
+    op->pieces = NULL;
     uncharge(read);
-    if (node->unfit_index != 0) {
+    if (read->pieces.use) {
+        read->code = read->pieces.code;
+        read->has_memory = read->pieces.status == 0;
+    }
+    if (read->has_sent) {
+        finish_pieces(node, read);
+    } else if (node->unfit_index != 0) {
         kv_node_fail_unfit(node, op);
-    } else if (read->is_abandoned && !kv_budget_is_critical()) {
+    } else if (read->is_abandoned && !read->is_refused && !kv_budget_is_critical()) {
         op->is_slow = true;
     } else if (!read->has_memory && read->uses_grant) {
         /* Not BUSY: clients would repeat a read that may never fit. */
@@ -218,16 +267,78 @@ static bool may_go_on(struct kv_node *node, struct kv_node_long_read *read)
     return read->is_slow;
 }
 
+static void abandon(struct kv_node_long_read *read)
+{
+    read->is_abandoned = true;
+    kv_fiber_abandon(read->fiber);
+    kv_machine_reader_stop(read->reader);
+}
+
+/* Tells whether the read may no longer keep its view for a client that has no room. */
+static bool must_hurry(struct kv_node *node, const struct kv_node_long_read *read)
+{
+    const uint64_t now_ns = kv_node_now_ns(node);
+    const bool is_strained = now_ns < node->memory.slowed_until_ns || kv_budget_is_tight() ||
+                             kv_budget_pressure() > KV_BUDGET_AMPLE;
+
+    if (read->op->credit == UINT64_MAX || node->stopping || read->machine != node->machine ||
+        kv_budget_is_critical() || kv_node_pins_too_much(node)) {
+        return true;
+    }
+    return read->has_sent ? is_strained && read->op->credit == 0 &&
+                                now_ns - read->sent_ns >= STRAINED_WAIT_MS * UINT64_C(1000000)
+                          : node->n_reads_in_pieces >= READS_IN_PIECES_MAX;
+}
+
+/* What follows for a read that has made a piece. */
+enum step { WAIT, RUN, END };
+
+static enum step next_step(struct kv_node *node, const struct kv_node_long_read *read)
+{
+    if (is_unwanted(read->op) || node->unfit_index != 0) {
+        return END;
+    }
+    if (read->is_hurried || must_hurry(node, read)) {
+        return kv_node_pieces_rest_fits(&read->pieces) ? RUN : END;
+    }
+    return read->op->credit > 0 || read->pieces.state != KV_PIECES_FULL ? RUN : WAIT;
+}
+
+/* Sends the piece if it is full, and gives the read's place on the worker to others. */
+static void park(struct kv_node *node, struct kv_node_long_read *read)
+{
+    if (!read->has_sent) {
+        KV_REACHED("long-read-in-pieces");
+        read->is_hurried = must_hurry(node, read);
+        read->has_sent = true;
+        read->is_slow = false; /* it keeps its grant */
+        node->n_reads_in_pieces++;
+    }
+    if (read->pieces.state == KV_PIECES_FULL) {
+        kv_node_pieces_sent(&read->pieces, read->reply.size);
+        read->op->pieces_ops->send(read->op, &read->reply);
+        read->sent_ns = kv_node_now_ns(node);
+    }
+    read->is_parked = true;
+    *place_of(node, read) = NULL;
+    node->again = true;
+}
+
 static void slice_done(struct kv_job *job)
 {
     struct kv_node_long_read *read = (struct kv_node_long_read *)job;
     struct kv_node *node = read->node;
 
     if (kv_fiber_is_paused(read->fiber)) {
-        if (!may_go_on(node, read)) {
-            read->is_abandoned = true;
-            kv_fiber_abandon(read->fiber);
-            kv_machine_reader_stop(read->reader);
+        const bool is_full = !read->is_abandoned && read->pieces.state == KV_PIECES_FULL;
+
+        if (!read->is_abandoned && (read->has_sent || (is_full && next_step(node, read) != END))) {
+            park(node, read);
+            return;
+        }
+        read->is_refused |= is_full;
+        if (is_full || !may_go_on(node, read)) {
+            abandon(read);
         }
         node->env.read_worker.ops->submit(node->env.read_worker.worker, job);
         return;
@@ -239,6 +350,43 @@ static void slice_done(struct kv_job *job)
         finish(node, read);
     }
     free_read(read);
+}
+
+static void submit(struct kv_node *node, struct kv_node_long_read *read)
+{
+    node->n_long_reads++;
+    if (read->op->listener) {
+        read->op->listener->last_long_read = node->n_long_reads;
+    }
+    *place_of(node, NULL) = read;
+    node->env.read_worker.ops->submit(node->env.read_worker.worker, &read->job);
+}
+
+static void resume(struct kv_node *node, struct kv_node_long_read *read)
+{
+    struct kv_op *op = read->op;
+
+    read->is_parked = false;
+    if (next_step(node, read) == END) {
+        abandon(read);
+    } else if (read->pieces.state == KV_PIECES_FULL) {
+        read->is_hurried = read->is_hurried || must_hurry(node, read);
+        kv_node_pieces_resume(&read->pieces, read->is_hurried ? UINT64_MAX : op->credit);
+        op->pieces_ops->prepare(op, read->pieces.piece_bytes, &read->reply);
+        op->credit = 0;
+    }
+    submit(node, read);
+}
+
+static void plan_pieces(struct kv_node_long_read *read, struct kv_op *op)
+{
+    const struct kv_pieces_plan plan = op->pieces_ops->plan(op);
+
+    if (plan.use != KV_PIECES_NONE) {
+        kv_node_pieces_init(&read->pieces, op, read->reader, &read->reply, &plan);
+        op->pieces = &read->pieces.base;
+        op->credit = 0;
+    }
 }
 
 /* False: no memory. */
@@ -262,19 +410,17 @@ static bool start(struct kv_node *node, struct kv_op *op)
         read->rendered = op;
         kv_machine_reader_widen(read->reader);
     }
+    if (op->pieces_ops && !op->view) {
+        plan_pieces(read, op);
+    }
     read->node = node;
     read->op = op;
     read->machine = node->machine;
     set_slow(read, op->is_slow);
     read->job.run = run_slice;
     read->job.done = slice_done;
-    node->n_long_reads++;
-    if (op->listener) {
-        op->listener->last_long_read = node->n_long_reads;
-    }
-    *place_of(node, NULL) = read;
     op->long_read = read;
-    node->env.read_worker.ops->submit(node->env.read_worker.worker, &read->job);
+    submit(node, read);
     return true;
 }
 
@@ -309,8 +455,8 @@ static bool has_room(struct kv_node *node, struct kv_op *op)
     return room == KV_REPLY_NOW;
 }
 
-/* Returns the first read of the client that was served longest ago; NULL: none may begin. Ends the
- * reads of clients that have gone. */
+/* Returns the first read of the client that was served longest ago; NULL: none may begin or go on.
+ * Ends the reads of clients that have gone. */
 static struct kv_op *choose(struct kv_node *node)
 {
     const bool slow_ones_wait = has_slow_read(node);
@@ -320,8 +466,11 @@ static struct kv_op *choose(struct kv_node *node)
         next = op->next;
         if (!op->long_read && is_unwanted(op)) {
             kv_node_fail(node, op, KV_DEADLINE, "the client has gone");
-        } else if (!is_served(node, op) && !(op->is_slow && slow_ones_wait) &&
-                   (!chosen || last_read_of(op) < last_read_of(chosen)) && has_room(node, op)) {
+        } else if (is_served(node, op) || (chosen && last_read_of(op) >= last_read_of(chosen))) {
+            continue;
+        } else if (op->long_read ? next_step(node, op->long_read) != WAIT
+                                 : !node->memory.must_drop_state &&
+                                       !(op->is_slow && slow_ones_wait) && has_room(node, op)) {
             chosen = op;
         }
     }
@@ -335,9 +484,6 @@ static bool has_place(struct kv_node *node)
 
     for (size_t i = 0; i < KV_READS_AT_ONCE; i++) {
         n += node->long_reads[i] != NULL;
-    }
-    if (node->memory.must_drop_state) {
-        return false;
     }
     return n == 0 || (n < KV_READS_AT_ONCE && !kv_budget_is_tight());
 }
@@ -353,7 +499,9 @@ void kv_node_long_reads_turn(struct kv_node *node)
             node->again = true;
             return;
         }
-        if ((!is_scan(op) || kv_node_may_scan(node, op)) && !start(node, op)) {
+        if (op->long_read) {
+            resume(node, op->long_read);
+        } else if ((!is_scan(op) || kv_node_may_scan(node, op)) && !start(node, op)) {
             kv_node_fail(node, op, KV_BUSY, "no memory for a long read now");
         }
     }
@@ -382,8 +530,16 @@ void kv_node_read_long(struct kv_node *node, struct kv_op *op)
 
 void kv_node_long_read_left(struct kv_op *op)
 {
-    op->long_read->op = NULL;
+    struct kv_node_long_read *read = op->long_read;
+
+    read->op = NULL;
+    op->pieces = NULL;
     op->long_read = NULL;
+    if (read->is_parked) {
+        KV_ASSERT(read->node->dead);
+        kv_machine_reader_close(read->machine, read->reader);
+        free_read(read);
+    }
 }
 
 void kv_node_long_read_close(struct kv_node *node)

@@ -83,11 +83,19 @@ static bool is_partial(const Kv__Reply *reply)
     }
 }
 
+/* Tells whether one large string would take memory that the clients are short of. */
+static bool needs_pieces(const struct kv_op *op, const Kv__Reply *reply)
+{
+    return reply->result_case == KV__REPLY__RESULT_GET && reply->get->kv &&
+           reply->get->kv->value.len > KV_READ_BYTES && op->pieces_ops &&
+           kv_budget_pressure() > KV_BUDGET_AMPLE;
+}
+
 /* Several values that take long to pack, or more than the core may read. */
 static bool is_large(const struct kv_node *node, const struct kv_op *op, const Kv__Reply *reply)
 {
     return node->env.read_worker.ops &&
-           ((op->render && is_over_limit(reply)) ||
+           ((op->render && is_over_limit(reply)) || needs_pieces(op, reply) ||
             ((kv_machine_effort(node->machine) > 1 || (op->render && is_partial(reply))) &&
              kv_proto_size(&reply->base) > KV_READ_BYTES)) &&
            kv_machine_reader_can(op->request);
@@ -487,7 +495,7 @@ void kv_node_credit(struct kv_node *node, struct kv_op *op, uint64_t bytes)
     op->credit = bytes < UINT64_MAX - op->credit ? op->credit + bytes : UINT64_MAX;
     if (op->subscription) {
         kv_subscription_credit(node, op);
-    } else if (op->credit > KV_STREAM_CREDIT_MAX) {
+    } else if (op->credit > KV_STREAM_CREDIT_MAX && !op->long_read) {
         /* Its reader has no room for all of that, nor has this node. */
         op->is_paced = true;
     }

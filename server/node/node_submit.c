@@ -106,6 +106,7 @@ void kv_node_submit(struct kv_node *node, struct kv_op *op)
     op->backup = NULL;
     op->log_read = NULL;
     op->long_read = NULL;
+    op->pieces = NULL;
     op->time_ms = 0;
     op->is_noop = false;
     node->n_ops++;

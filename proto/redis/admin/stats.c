@@ -93,19 +93,16 @@ static void count_call(_Atomic uint64_t *counts, uint64_t us)
     add(&counts[bucket < KV_REDIS_COUNTERS ? bucket : KV_REDIS_COUNTERS - 1], 1);
 }
 
-KV_FLAT void kv_redis_tally_add(struct kv_redis_tally *tally,
-                                const struct kv_redis_call *call,
-                                struct kv_slice answer,
-                                uint64_t duration_ns)
+static void count_answer(struct kv_redis_tally *tally,
+                         const struct kv_redis_call *call,
+                         bool is_error,
+                         size_t answer_bytes,
+                         uint64_t duration_ns)
 {
-    const bool is_error = answer.size > 0 && answer.data[0] == '-';
     const int64_t spike_ms = call->host->stats.spike_ms;
     const int64_t ms = (int64_t)(duration_ns / 1000000);
     _Atomic uint64_t *counts;
 
-    if (is_error) {
-        count_error(call->host, answer);
-    }
     if (!call->command) {
         return;
     }
@@ -114,7 +111,7 @@ KV_FLAT void kv_redis_tally_add(struct kv_redis_tally *tally,
     add(&counts[call->has_run ? KV_REDIS_FAILED : KV_REDIS_REJECTED], is_error);
     if (call->has_run) {
         count_call(counts, duration_ns / 1000);
-        kv_redis_logs_note(call, duration_ns / 1000, answer.size);
+        kv_redis_logs_note(call, duration_ns / 1000, answer_bytes);
     }
     /* The time of a transaction is that of its EXEC. */
     for (uint32_t i = 0; i < call->n_parts; i++) {
@@ -123,6 +120,27 @@ KV_FLAT void kv_redis_tally_add(struct kv_redis_tally *tally,
     if (spike_ms > 0 && ms >= spike_ms) {
         note_spike(call->host, ms);
     }
+}
+
+KV_FLAT void kv_redis_tally_add(struct kv_redis_tally *tally,
+                                const struct kv_redis_call *call,
+                                struct kv_slice answer,
+                                uint64_t duration_ns)
+{
+    const bool is_error = answer.size > 0 && answer.data[0] == '-';
+
+    if (is_error) {
+        count_error(call->host, answer);
+    }
+    count_answer(tally, call, is_error, answer.size, duration_ns);
+}
+
+void kv_redis_tally_add_done(struct kv_redis_tally *tally,
+                             const struct kv_redis_call *call,
+                             size_t answer_bytes,
+                             uint64_t duration_ns)
+{
+    count_answer(tally, call, false, answer_bytes, duration_ns);
 }
 
 static uint64_t total_of_clients(const struct kv_redis_host *host, size_t row, unsigned counter)

@@ -408,9 +408,9 @@ void kv_redis_render_slot_keys(const struct kv_redis_call *call,
         return;
     }
     if (call->n_words > 3) {
-        write_keys(call, results, call->options, out);
+        write_keys(call, results, call->options - (out->pieces ? out->pieces->n_items : 0), out);
     } else {
-        kv_redis_write_integer(out, (int64_t)count_keys(call, results));
+        kv_redis_write_total(out, count_keys(call, results));
     }
 }
 

@@ -42,7 +42,9 @@ void kv_redis_translate_getset(struct kv_redis_call *call)
 
 static void write_value(struct kv_redis_out *out, const Kv__KeyValue *kv)
 {
-    if (kv) {
+    if (kv && kv->value.len == 0 && out->pieces) {
+        kv_redis_write_left_out(out, kv_slice_of_proto(kv->key), 0, -1);
+    } else if (kv) {
         kv_redis_write_bulk(out, kv_slice_of_proto(kv->value));
     } else {
         kv_redis_write_nil(out);
@@ -118,8 +120,13 @@ void kv_redis_render_getrange(const struct kv_redis_call *call,
 {
     const ProtobufCBinaryData value = reply->get_range->value;
 
-    (void)call;
-    kv_redis_write_bulk(out, kv_slice_of_proto(value));
+    if (value.len == 0 && out->pieces) {
+        const Kv__GetRange *range = call->request->get_range;
+
+        kv_redis_write_left_out(out, kv_slice_of_proto(range->key), range->first, range->last);
+    } else {
+        kv_redis_write_bulk(out, kv_slice_of_proto(value));
+    }
 }
 
 /* ---------------------------------------------------------------- set and its kin */
@@ -531,10 +538,12 @@ void kv_redis_render_mget(const struct kv_redis_call *call,
 {
     const Kv__HashGetResult *result = reply->get_many;
 
-    (void)call;
     kv_redis_write_array(out, result->n_present);
     for (size_t i = 0; i < result->n_present; i++) {
-        if (result->present[i]) {
+        if (result->present[i] && result->values[i].len == 0 && out->pieces) {
+            kv_redis_write_left_out(
+                out, kv_slice_of_proto(call->request->get_many->keys[i]), 0, -1);
+        } else if (result->present[i]) {
             kv_redis_write_bulk(out, kv_slice_of_proto(result->values[i]));
         } else {
             kv_redis_write_nil(out);

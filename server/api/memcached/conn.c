@@ -96,11 +96,19 @@ static int split(struct kv_conn *conn, const struct kv_pipeline_command *refused
 static int
 render(const struct kv_net_request *request, const Kv__Reply *reply, size_t size, struct kv_buf *to)
 {
+    struct kv_memcached_call *call = request->owner;
     Kv__Reply doubt;
 
     (void)size;
-    return kv_memcached_render(
-        request->owner, kv_pipeline_certain_reply(&request->op, reply, &doubt), to);
+    call->pieces = request->op.pieces;
+    return kv_memcached_render(call, kv_pipeline_certain_reply(&request->op, reply, &doubt), to);
+}
+
+static enum kv_pieces_use pieces_use(const struct kv_net_request *request)
+{
+    const struct kv_memcached_call *call = request->owner;
+
+    return call->takes_pieces ? KV_PIECES_STRINGS : KV_PIECES_NONE;
 }
 
 static int
@@ -287,6 +295,7 @@ static const struct kv_protocol protocol = {
     .deinit = deinit,
     .reply_size = kv_memcached_reply_size,
     .reply = render,
+    .pieces_use = pieces_use,
 };
 
 static bool is_on(const struct kv_config *config)

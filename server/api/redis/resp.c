@@ -461,7 +461,12 @@ static void write_error(struct kv_conn *conn, const char *message)
     struct resp_conn *resp = resp_of(conn);
     struct kv_redis_out out = {.to = &conn->out.small, .protocol = resp->client.protocol};
 
-    if (kv_conn_is_open(conn)) {
+    if (kv_conn_is_open(conn) && kv_pipeline_is_in_pieces(conn)) {
+        const size_t at = (out.to = kv_pipeline_begin_answer(conn))->size;
+
+        kv_redis_write_error(&out, "ERR %s", message);
+        kv_conn_put(conn, out.status ? out.status : kv_pipeline_end_answer(conn, out.to, at));
+    } else if (kv_conn_is_open(conn)) {
         kv_redis_write_error(&out, "ERR %s", message);
         kv_conn_put(conn, out.status);
     }
@@ -511,7 +516,7 @@ static size_t trim(struct kv_conn *conn, size_t keep_bytes)
     KV_PIPELINE_PROTOCOL, .has_many_subscriptions = true, .open = on_open, .take = take,          \
     .answer = answer, .more = more, .refuse = refuse, .end = end, .done = done, .tick = tick,     \
     .trim = trim, .deinit = on_deinit, .reply_size = kv_resp_reply_size, .reply = kv_resp_render, \
-    .stream_item = kv_resp_render_item
+    .pieces_use = kv_resp_pieces_use, .stream_item = kv_resp_render_item
 
 const struct kv_protocol kv_protocol_redis = {
     .users = "clients of redis",

@@ -186,6 +186,11 @@ conclude(struct kv_conn *conn, struct kv_pipeline_command *command, struct kv_sl
         }
         kv_redis_learn(&resp->client, call);
     }
+    if (command->piece_bytes > 0) {
+        kv_redis_tally_add_done(
+            resp->tally, call, command->piece_bytes, conn->thread->now_ns - request->arrived_ns);
+        return 0;
+    }
     tally(resp,
           call,
           *answer,
@@ -196,10 +201,14 @@ conclude(struct kv_conn *conn, struct kv_pipeline_command *command, struct kv_sl
     return 0;
 }
 
-/* A command sees the subscriptions that its connection has changed before it. */
+/* A command sees the subscriptions that its connection has changed before it. The pieces of
+ * SYNC keep the permits of the first one, so they wait here for the rate of bytes. */
 static bool must_wait(struct kv_conn *conn, const struct kv_pipeline_command *command)
 {
-    return ((struct resp_conn *)conn)->n_changes > 0 || kv_resp_pause_holds(conn, command);
+    struct resp_conn *resp = (struct resp_conn *)conn;
+
+    return resp->n_changes > 0 || kv_resp_pause_holds(conn, command) ||
+           (resp->sync && kv_resp_sync_waits(resp));
 }
 
 const struct kv_pipeline_ops kv_resp_pipeline_ops = {

@@ -178,6 +178,8 @@ void kv_resp_sync_piece(struct resp_conn *resp,
 /* Ends the transfer while no piece is being made. If a part of the file has left, it logs the
  * reason and closes the connection. Otherwise the caller answers. */
 void kv_resp_sync_fail(struct resp_conn *resp, struct kv_slice why);
+/* Tells whether the next piece must wait for the user's rate. A tick follows. */
+bool kv_resp_sync_waits(struct resp_conn *resp);
 
 /* --- resp_host.c --- */
 /* Notes the addresses of both ends, when the client speaks first. */
@@ -200,6 +202,7 @@ void kv_resp_offer_users(struct kv_redis_host *host);
 void kv_resp_thread_deinit(struct kv_resp_thread *shared);
 
 /* --- resp_render.c: members of struct kv_protocol --- */
+enum kv_pieces_use kv_resp_pieces_use(const struct kv_net_request *request);
 size_t kv_resp_reply_size(const Kv__Reply *reply);
 int kv_resp_render(const struct kv_net_request *request,
                    const Kv__Reply *reply,

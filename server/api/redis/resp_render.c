@@ -20,7 +20,7 @@ int kv_resp_render(const struct kv_net_request *request,
                    struct kv_buf *to)
 {
     const struct kv_redis_call *call = request->owner;
-    struct kv_redis_out out = {.to = to};
+    struct kv_redis_out out = {.to = to, .pieces = request->op.pieces};
     Kv__Reply doubt;
 
     (void)size;
@@ -31,6 +31,11 @@ int kv_resp_render(const struct kv_net_request *request,
     out.protocol = call->protocol;
     kv_redis_render(call, reply, &out);
     return out.status;
+}
+
+enum kv_pieces_use kv_resp_pieces_use(const struct kv_net_request *request)
+{
+    return kv_redis_pieces_use(request->owner);
 }
 
 /* Most answers are short or a string. */

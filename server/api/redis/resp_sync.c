@@ -169,6 +169,11 @@ void kv_resp_sync_piece(struct resp_conn *resp, struct kv_net_answer *answer, st
     kv_pipeline_repeat(conn, (struct kv_pipeline_command *)answer->request, next_command(sync));
 }
 
+bool kv_resp_sync_waits(struct resp_conn *resp)
+{
+    return resp->sync->n_pieces > 0 && !kv_usage_may_go_on(&resp->conn, resp->sync->call->request);
+}
+
 /* ---------------------------------------------------------------- the beginning */
 
 bool kv_resp_sync_is_wanted(const struct resp_conn *resp, const struct kv_redis_call *call)

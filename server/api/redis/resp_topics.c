@@ -408,7 +408,8 @@ void kv_resp_tell_leader(struct resp_conn *resp)
     topic = find_switch_topic(resp);
     resp->follows_leader = topic != NULL;
     /* The answer to SUBSCRIBE leaves first. */
-    if (topic && kv_pipeline_has_left(&resp->conn, topic->place)) {
+    if (topic && kv_pipeline_has_left(&resp->conn, topic->place) &&
+        !kv_pipeline_is_in_pieces(&resp->conn)) {
         kv_redis_write_switch(
             &resp->client, resp->leader_id, topic->name.scope == KV_REDIS_PATTERN, &out);
         note_leader(resp);

@@ -57,12 +57,14 @@ int kv_reply_too_large(const struct kv_machine *machine,
 {
     answer->refusal.hint.limit = (char *)(uintptr_t) "reply-limit";
     answer->refusal.hint.limit_value = machine->settings.reply_bytes;
-    return kv_error_set(&answer->refusal.error,
-                        KV_TOO_LARGE,
-                        "the reply would have more than %" PRIu64
-                        " bytes (setting reply-limit): %s",
-                        machine->settings.reply_bytes,
-                        advice);
+    return kv_error_set(
+        &answer->refusal.error,
+        KV_TOO_LARGE,
+        machine->narrow_elements > 0 /* no setting is the limit of such a read */
+            ? "the reply would have more than %" PRIu64 " bytes (limit read-bytes): %s"
+            : "the reply would have more than %" PRIu64 " bytes (setting reply-limit): %s",
+        machine->settings.reply_bytes,
+        advice);
 }
 
 int kv_begin_outcomes(struct kv_machine *machine, size_t n, struct kv_answer *answer)
@@ -165,6 +167,11 @@ int kv_string_part(struct kv_machine *machine,
 {
     if (!kv_string_is_paged(string)) {
         part->data = string->flat ? string->flat + offset : NULL;
+        return 0;
+    }
+    if (machine->leaves_out_strings) {
+        machine->left_out_bytes += part->size;
+        *part = kv_slice_str("");
         return 0;
     }
     /* The size of a flat string is answered whatever the reply limit is. */

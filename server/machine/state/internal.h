@@ -60,8 +60,10 @@ struct kv_machine {
     uint64_t subscribed;      /* of the running entry */
     uint64_t narrow_elements; /* of a reader that is widened: the setting work-limit; else 0 */
     uint64_t granted_bytes;   /* of a reader: kv_machine_reader_grant() */
-    struct kv_caller caller;  /* of the running command; of a reader, for its life */
-    bool is_asked;            /* this node's client, or a follower's, waits for that command */
+    bool leaves_out_strings;  /* of a reader: kv_machine_reader_leave_out_strings() */
+    uint64_t left_out_bytes;
+    struct kv_caller caller; /* of the running command; of a reader, for its life */
+    bool is_asked;           /* this node's client, or a follower's, waits for that command */
     /* kv_machine_on_trial(); may be NULL. */
     void (*on_trial)(void *arg, const struct kv_trial_refusal *refusal);
     void *on_trial_arg;

@@ -88,10 +88,36 @@ void kv_answer_order_keep(struct kv_answer_order *order,
                           struct kv_net_large *large)
 {
     struct kv_answer_place *place = place_of(order, number);
+    struct kv_net_large **end = &place->large;
 
-    KV_ASSERT(number > order->first && number < order->next && !place->is_done && !place->large);
-    place->large = large;
+    KV_ASSERT(number >= order->first && number < order->next && !place->is_done);
+    while (*end) {
+        end = &(*end)->next;
+    }
+    large->next = NULL;
+    *end = large;
     order->large_bytes += large->counted_bytes;
+}
+
+static struct kv_net_large *take_large(struct kv_answer_order *order, struct kv_answer_place *place)
+{
+    struct kv_net_large *large = place->large;
+
+    place->large = large->next;
+    order->large_bytes -= large->counted_bytes;
+    return large;
+}
+
+bool kv_answer_order_has_piece(const struct kv_answer_order *order)
+{
+    return place_of(order, order->first)->large != NULL;
+}
+
+void kv_answer_order_release_pieces(struct kv_answer_order *order, struct kv_output *out)
+{
+    while (kv_answer_order_has_piece(order)) {
+        kv_output_add(out, take_large(order, place_of(order, order->first)));
+    }
 }
 
 struct kv_net_large *kv_answer_order_forget(struct kv_answer_order *order)
@@ -99,15 +125,13 @@ struct kv_net_large *kv_answer_order_forget(struct kv_answer_order *order)
     struct kv_net_large *all = NULL;
 
     for (uint64_t i = order->first; i < order->next; i++) {
-        struct kv_net_large *large = place_of(order, i)->large;
+        while (place_of(order, i)->large) {
+            struct kv_net_large *large = take_large(order, place_of(order, i));
 
-        if (large) {
-            place_of(order, i)->large = NULL;
             large->next = all;
             all = large;
         }
     }
-    order->large_bytes = 0;
     return all;
 }
 
@@ -117,15 +141,14 @@ static KV_APART int release_done(struct kv_answer_order *order, struct kv_output
     int status = 0;
 
     while (order->first < order->next && place_of(order, order->first)->is_done) {
-        const struct kv_answer_place *place = place_of(order, order->first++);
+        struct kv_answer_place *place = place_of(order, order->first++);
 
         if (out && place->size > 0 && status == 0) {
             status = kv_buf_append(&out->small, order->held.data + place->at, place->size);
         }
-        if (place->large) {
+        while (place->large) {
             KV_ASSERT(out);
-            order->large_bytes -= place->large->counted_bytes;
-            kv_output_add(out, place->large);
+            kv_output_add(out, take_large(order, place));
         }
         order->held_bytes -= place->size;
     }

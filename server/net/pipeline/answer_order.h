@@ -8,7 +8,7 @@
 struct kv_answer_place {
     size_t at; /* of its bytes in `held`, or ... */
     size_t size;
-    struct kv_net_large *large; /* ... its own memory */
+    struct kv_net_large *large; /* ... its own memory; of an answer in pieces, a list */
     bool is_done;
 };
 
@@ -43,10 +43,14 @@ int kv_answer_order_put(struct kv_answer_order *order,
                         uint64_t number,
                         struct kv_slice bytes,
                         struct kv_buf *out) KV_MUST_CHECK;
-/* A large one whose turn has not come. Takes it, and copies nothing. */
+/* A large one whose turn has not come, or a piece. Takes it, and copies nothing. */
 void kv_answer_order_keep(struct kv_answer_order *order,
                           uint64_t number,
                           struct kv_net_large *large);
+/* Tells whether a piece of the first answer is held. There is such an answer. */
+bool kv_answer_order_has_piece(const struct kv_answer_order *order);
+/* Moves those pieces to `out`. */
+void kv_answer_order_release_pieces(struct kv_answer_order *order, struct kv_output *out);
 /* The client has gone. Returns the large ones that have not left, which are the caller's. */
 struct kv_net_large *kv_answer_order_forget(struct kv_answer_order *order);
 /* The answer is complete: those behind it that are, too, go to `out`; NULL: nowhere. As above. */

@@ -6,7 +6,6 @@
 #include "common/math/min_max.h"
 #include "proto/gates.h"
 #include "proto/pack.h"
-#include "proto/unpack.h"
 #include "server/machine/state/retention.h"
 #include "server/net/pipeline/pipeline_sessions.h"
 
@@ -35,7 +34,7 @@ bool kv_pipeline_holds_answers(const struct kv_conn *conn)
 {
     const struct kv_answer_order *order = &kv_pipeline_of(conn)->order;
 
-    return order->held_bytes > 0 || order->large_bytes > 0;
+    return order->held_bytes > 0 || order->large_bytes > 0 || kv_pipeline_is_in_pieces(conn);
 }
 
 bool kv_pipeline_has_left(const struct kv_conn *conn, uint64_t place)
@@ -51,8 +50,7 @@ int kv_pipeline_open_place(struct kv_conn *conn, uint64_t *ret_place)
     return kv_answer_order_add(order);
 }
 
-/* Tells the core whose turn it is. It needs that only to discount the answers that are held. */
-static void report_turn(struct kv_conn *conn)
+KV_INLINE void kv_pipeline_report_turn(struct kv_conn *conn)
 {
     const struct kv_answer_order *order = &kv_pipeline_of(conn)->order;
 
@@ -70,7 +68,7 @@ int kv_pipeline_end_place(struct kv_conn *conn, uint64_t place, struct kv_slice 
 
     status = status ? status : kv_answer_order_end(order, place, &conn->out);
     if (status == 0) {
-        report_turn(conn);
+        kv_pipeline_report_turn(conn);
         kv_conn_put(conn, 0);
     }
     return status;
@@ -371,6 +369,7 @@ static KV_INLINE int submit(struct kv_conn *conn, struct kv_pipeline_command *co
         return refuse(conn, command);
     }
     command->request.op.render = render_long;
+    command->request.op.pieces_ops = &kv_pipeline_pieces_ops;
     command->asked->identity = KV_IDENTITY_NOBODY; /* admission sets it, each time it goes */
     command->asked->by_redis =
         pipeline->ops->sets_by_redis && kv_net_thread_status(conn->thread)->machine_version >= 11;
@@ -619,6 +618,13 @@ kv_pipeline_receive(struct kv_conn *conn, struct kv_net_answer *answer, struct k
     struct kv_pipeline_command *command = (struct kv_pipeline_command *)answer->request;
     const uint64_t place = command->request.id;
 
+    if (!answer->final) {
+        kv_pipeline_take_piece(conn, answer);
+        return;
+    }
+    if (command->piece_bytes > 0) {
+        kv_pipeline_end_pieces(conn, answer);
+    }
     if (answer->code == KV__CODE__SESSION_EXPIRED && pipeline->session) {
         /* No other connection may get it. */
         free(pipeline->session);
@@ -676,7 +682,7 @@ KV_INLINE void kv_pipeline_done(struct kv_conn *conn, struct kv_net_request *req
     }
     if (!command->goes_on) {
         status = kv_answer_order_end(&pipeline->order, request->id, is_open ? &conn->out : NULL);
-        report_turn(conn);
+        kv_pipeline_report_turn(conn);
     }
     if (is_open && (status != 0 || !is_within_run(conn))) {
         wake(conn, status);
@@ -706,6 +712,9 @@ void kv_pipeline_tick(struct kv_conn *conn)
 {
     struct kv_pipeline *pipeline = kv_pipeline_of(conn);
 
+    if (kv_pipeline_is_in_pieces(conn)) {
+        kv_pipeline_tick_pieces(conn);
+    }
     if (pipeline->blocked) {
         /* The commands after it are not late: the server leaves them unread. */
         conn->read_ms = uv_now(conn->thread->loop);
@@ -747,6 +756,9 @@ void kv_pipeline_end(struct kv_conn *conn)
         /* Without memory for it the command ends by its deadline. */
         (void)!kv_net_request_tell(&pipeline->blocked->request, KV_ITEM_CANCEL, 0, &error);
     }
+    if (conn->closing && kv_pipeline_is_in_pieces(conn)) {
+        kv_pipeline_abandon_pieces(conn);
+    }
     if (conn->closing) {
         kv_net_larges_done(conn, kv_answer_order_forget(&pipeline->order));
     }
@@ -761,34 +773,4 @@ void kv_pipeline_deinit(struct kv_conn *conn)
     kv_answer_order_deinit(&pipeline->order);
     /* Opened for a write that never went. */
     free(pipeline->session);
-}
-
-/* ---------------------------------------------------------------- on the core */
-
-const Kv__Reply *
-kv_pipeline_certain_reply(const struct kv_op *op, const Kv__Reply *reply, Kv__Reply *room)
-{
-    if (reply->code != KV__CODE__UNAUTHENTICATED || !op->is_sent_again) {
-        return reply;
-    }
-    kv__reply__init(room);
-    room->code = KV__CODE__OUTCOME_UNKNOWN;
-    room->message = (char *)(uintptr_t) "the login ended during a change of the leader";
-    return room;
-}
-
-int kv_pipeline_render_packed(const struct kv_net_request *request,
-                              struct kv_slice packed,
-                              struct kv_buf *to)
-{
-    struct kv_arena arena;
-    const Kv__Reply *reply;
-    int status;
-
-    /* The size of the reply bounds it. */
-    kv_arena_init(&arena, SIZE_MAX / 2);
-    reply = kv_proto_unpack_in(&arena, &kv__reply__descriptor, packed);
-    status = reply ? request->protocol->reply(request, reply, packed.size, to) : KV_NO_MEMORY;
-    kv_arena_deinit(&arena);
-    return status;
 }

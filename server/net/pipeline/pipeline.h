@@ -30,6 +30,7 @@ struct kv_pipeline_command {
     struct kv_net_request request; /* first; `owner` is the API's call, and `id` the place */
     Kv__Request *asked;            /* without a session */
     size_t sent_bytes;             /* the size of the command in the client's protocol */
+    uint64_t piece_bytes;          /* of an answer in pieces, which `conclude` gets empty; else 0 */
     uint64_t terms;       /* not 0: until its answer, only commands with the same terms go */
     bool is_alone;        /* no command is taken until its answer */
     bool keeps_code;      /* admission's PERMISSION does not become UNAUTHENTICATED */
@@ -72,17 +73,19 @@ struct kv_pipeline_ops {
 };
 
 /* --- members of struct kv_protocol; an API with more to do calls them from its own --- */
-#define KV_PIPELINE_PROTOCOL                                                         \
-    .greeting_name = "command", .message_name = "command",                           \
-    .unread_bytes_max = KV_CONNECTION_OUT_BYTES_MAX, .is_patient = true,             \
-    .waits_for_permits = true, .checks_login = true, .goodbye = kv_pipeline_goodbye, \
-    .buffers_input = true, .renders_packed = true, .reply_packed = kv_pipeline_render_packed
+#define KV_PIPELINE_PROTOCOL                                                                  \
+    .greeting_name = "command", .message_name = "command",                                    \
+    .unread_bytes_max = KV_CONNECTION_OUT_BYTES_MAX, .is_patient = true,                      \
+    .waits_for_permits = true, .checks_login = true, .goodbye = kv_pipeline_goodbye,          \
+    .buffers_input = true, .renders_packed = true, .reply_packed = kv_pipeline_render_packed, \
+    .fill = kv_pipeline_fill
 void kv_pipeline_open(struct kv_conn *conn,
                       struct kv_pipeline *pipeline,
                       const struct kv_pipeline_ops *ops);
 /* `answer`. The others have the names of their members. */
 void kv_pipeline_receive(struct kv_conn *conn, struct kv_net_answer *answer, struct kv_slice bytes);
 void kv_pipeline_done(struct kv_conn *conn, struct kv_net_request *request);
+void kv_pipeline_fill(struct kv_conn *conn);
 void kv_pipeline_tick(struct kv_conn *conn);
 size_t kv_pipeline_trim(struct kv_conn *conn, size_t keep_bytes);
 /* Also `half_close`. Takes no more commands, and ends the connection after the last answer. */
@@ -156,6 +159,8 @@ bool kv_pipeline_is_idle(const struct kv_conn *conn);       /* no place is open 
 bool kv_pipeline_has_queued(const struct kv_conn *conn);    /* a command waits to be sent */
 bool kv_pipeline_has_sent(const struct kv_conn *conn);      /* a read or write is unanswered */
 bool kv_pipeline_holds_answers(const struct kv_conn *conn); /* an answer waits for its turn */
+/* Tells whether the output may end within an answer. Then nothing may be appended to it. */
+bool kv_pipeline_is_in_pieces(const struct kv_conn *conn);
 /* Tells whether the answer of a place has gone to the output. */
 bool kv_pipeline_has_left(const struct kv_conn *conn, uint64_t place);
 

@@ -15,6 +15,7 @@ struct kv_pipeline {
     /* Commands that have not gone to the core. Each holds its batch. */
     struct kv_dlist follow_ups; /* these go first */
     struct kv_dlist waiting;    /* one command, or the members of a split group */
+    struct kv_dlist in_pieces;  /* commands that have got a piece, and not their last answer */
     struct kv_pipeline_command *blocked;
     struct kv_pipeline_session *session; /* while a write is unanswered */
     uint64_t opened_for;                 /* the owner of the session that is asked for */
@@ -38,6 +39,19 @@ static inline struct kv_pipeline *kv_pipeline_of(const struct kv_conn *conn)
 {
     return (struct kv_pipeline *)(uintptr_t)(conn + 1);
 }
+
+/* --- pipeline.c --- */
+/* Tells the core whose turn it is. It needs that only to discount the answers that are held. */
+void kv_pipeline_report_turn(struct kv_conn *conn);
+
+/* --- pipeline_pieces.c --- */
+extern const struct kv_op_pieces_ops kv_pipeline_pieces_ops;
+void kv_pipeline_take_piece(struct kv_conn *conn, struct kv_net_answer *answer);
+/* Takes the last answer of a command that has got pieces. May close the connection. */
+void kv_pipeline_end_pieces(struct kv_conn *conn, const struct kv_net_answer *answer);
+void kv_pipeline_tick_pieces(struct kv_conn *conn);
+/* The connection is closing: the core makes no more pieces. */
+void kv_pipeline_abandon_pieces(struct kv_conn *conn);
 
 /* --- pipeline_stamps.c --- */
 /* Tells whether the write in `decoded` can get a stamp before the other writes are answered. */

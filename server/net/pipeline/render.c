@@ -5,7 +5,7 @@
 #include "proto/pack.h"
 #include "proto/unpack.h"
 #include "server/machine/state/changes.h"
-#include "server/net/net_internal.h"
+#include "server/net/pipeline/pipeline.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -162,4 +162,34 @@ void kv_render_drop(struct kv_server *server)
         answer_first(server);
     }
     kv_fiber_close(server->renderer.fiber);
+}
+
+/* ---------------------------------------------------------------- for the APIs */
+
+const Kv__Reply *
+kv_pipeline_certain_reply(const struct kv_op *op, const Kv__Reply *reply, Kv__Reply *room)
+{
+    if (reply->code != KV__CODE__UNAUTHENTICATED || !op->is_sent_again) {
+        return reply;
+    }
+    kv__reply__init(room);
+    room->code = KV__CODE__OUTCOME_UNKNOWN;
+    room->message = (char *)(uintptr_t) "the login ended during a change of the leader";
+    return room;
+}
+
+int kv_pipeline_render_packed(const struct kv_net_request *request,
+                              struct kv_slice packed,
+                              struct kv_buf *to)
+{
+    struct kv_arena arena;
+    const Kv__Reply *reply;
+    int status;
+
+    /* The size of the reply bounds it. */
+    kv_arena_init(&arena, SIZE_MAX / 2);
+    reply = kv_proto_unpack_in(&arena, &kv__reply__descriptor, packed);
+    status = reply ? request->protocol->reply(request, reply, packed.size, to) : KV_NO_MEMORY;
+    kv_arena_deinit(&arena);
+    return status;
 }

@@ -69,6 +69,13 @@ bool kv_usage_take_permits(struct kv_conn *conn, struct kv_decoded_request *deco
 /* Takes the permits of a request at once, and lets later ones wait for the debt. False: the user's
  * share of waiting requests is used up. */
 bool kv_usage_owe_permits(struct kv_conn *conn, struct kv_decoded_request *decoded);
+/* Tells whether the user's rate of bytes lets the next piece of this request's answer leave. False:
+ * as of kv_usage_take_permits(). */
+bool kv_usage_may_send(struct kv_conn *conn, const struct kv_net_request *request);
+/* The same before a request is repeated for its next piece. */
+bool kv_usage_may_go_on(struct kv_conn *conn, const Kv__Request *request);
+/* Returns the most bytes that such a piece should have at that rate. Any thread. */
+uint64_t kv_usage_piece_bytes(const struct kv_net_request *request);
 /* Tells whether the connection's user, or any prefix, has a rate. */
 bool kv_usage_has_rates(struct kv_conn *conn);
 /* Tells whether a rate or the audit log needs this request apart from others. */

@@ -1,4 +1,5 @@
 /* Admission by rates, by a user's share of the waiting requests, and by the number of watches. */
+#include "common/math/min_max.h"
 #include "server/machine/commands/command.h"
 #include "server/net/net_internal.h"
 
@@ -359,6 +360,56 @@ bool kv_usage_owe_permits(struct kv_conn *conn, struct kv_decoded_request *decod
 {
     decoded->has_permits = judge(conn, decoded, decoded->bytes.size, true).cause == ADMITTED;
     return decoded->has_permits;
+}
+
+/* 0: no rate applies to the answers of this request. */
+static uint64_t answer_bytes_per_s(const struct kv_net_request *request)
+{
+    const struct kv_request_usage *usage = &request->usage;
+
+    return usage->is_followed && usage->lane && !usage->is_free
+               ? atomic_load_explicit(&usage->lane->state->usage.bytes_per_s, memory_order_relaxed)
+               : 0;
+}
+
+/* Answers are booked when they come, so this only waits for their debt. */
+static bool await_debt(struct kv_conn *conn, struct kv_usage_state *state, uint64_t per_s)
+{
+    size_t slowest;
+    const uint64_t wait_ns = kv_rates_take(&(struct kv_claim){&state->bytes, per_s, 0},
+                                           1,
+                                           conn->thread->server->options.now_ns(),
+                                           &slowest);
+
+    if (wait_ns > 0) {
+        wait_for_permits(conn, &(struct verdict){BY_BYTES, wait_ns / 1000000 + 1, per_s, NULL});
+    } else {
+        conn->usage.is_starved = false;
+    }
+    return wait_ns > 0;
+}
+
+bool kv_usage_may_send(struct kv_conn *conn, const struct kv_net_request *request)
+{
+    const uint64_t per_s = answer_bytes_per_s(request);
+
+    return per_s == 0 || !await_debt(conn, &request->usage.lane->state->usage, per_s);
+}
+
+bool kv_usage_may_go_on(struct kv_conn *conn, const Kv__Request *request)
+{
+    const struct kv_directory_user *user = kv_login_of(conn)->user;
+
+    return !user || user->bytes_per_s == 0 || kv_usage_is_free(conn, request) ||
+           !await_debt(conn, &user->state->usage, user->bytes_per_s);
+}
+
+/* The client then hears something twice a second, and its timeouts do not pass. */
+uint64_t kv_usage_piece_bytes(const struct kv_net_request *request)
+{
+    const uint64_t per_s = answer_bytes_per_s(request);
+
+    return per_s == 0 ? UINT32_MAX : kv_min_u64(per_s / 2 + 1, UINT32_MAX);
 }
 
 void kv_usage_thread_start(struct kv_net_thread *thread)

@@ -41,7 +41,8 @@ def test_many_bytes_come_whole_up_to_a_limit(client):
         client.hset("hash", i, MIB)
         client.rpush("list", MIB)
     assert client.hvals("hash") == client.lrange("list", 0, -1) == [MIB] * 20
-    assert client.mget(["key"] * 40) == [MIB] * 40
-    with pytest.raises(redis.ResponseError, match="more than 134217728 bytes"):
-        client.mget(["key"] * 200)
+    assert client.mget(["key"] * 200) == [MIB] * 200
+    assert client.pipeline().mget(["key"] * 40).execute() == [[MIB] * 40]
+    with pytest.raises(redis.ResponseError, match=r"more than 134217728 bytes \(limit read-bytes"):
+        client.pipeline().mget(["key"] * 200).execute()
     assert client.ping()

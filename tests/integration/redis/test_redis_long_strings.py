@@ -83,7 +83,7 @@ def test_the_longest_string(client):
     ]:
         assert decode(client.call(*words)) == wanted, words
     assert b"exceeds maximum allowed size" in client.call("APPEND", "d", "x")
-    for name, *rest in ["GET"], ["GETDEL"], ["GETEX", "EX", 9], ["DUMP"], ["SET", "v", "GET"]:
+    for name, *rest in ["GETDEL"], ["GETEX", "EX", 9], ["DUMP"], ["SET", "v", "GET"]:
         assert b"in pieces, with GETRANGE" in client.call(name, "d", *rest), name
     assert 500 < decode(client.call("MEMORY", "USAGE", "d")) < 800
     client.call("SETRANGE", "e", 20 * MIB, "x")

@@ -9,6 +9,7 @@
 #include "common/arena.h"
 #include "common/bytes.h"
 #include "common/limits.h"
+#include "common/memory/pieces.h"
 #include "proto/kv.pb-c.h"
 #include "server/api/memcached/commands/limits.h"
 
@@ -114,6 +115,8 @@ struct kv_memcached_call {
     /* Not 0: an mg with N or R, which may change its item after its read. Only commands with the
      * same number may overlap it, because they come to the same claim. */
     uint64_t claim_terms;
+    bool takes_pieces;        /* its answer may leave in pieces, ... */
+    struct kv_pieces *pieces; /* ... if the caller of kv_memcached_render() sets this */
     /* Set by kv_memcached_render(). */
     enum kv_memcached_outcome outcome;
     uint32_t finds[KV_MEMCACHED_FINDS];

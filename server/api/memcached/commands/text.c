@@ -15,17 +15,68 @@ static uint8_t *put_bytes(uint8_t *p, const void *bytes, size_t size)
     return p + size;
 }
 
+enum { FRAME_BYTES = sizeof "VALUE    \r\n\r\n" + 3 * (size_t)KV_MEMCACHED_DIGITS_MAX };
+
+static inline uint8_t *
+put_key(uint8_t *p, const struct kv_memcached_call *call, struct kv_slice key)
+{
+    p = put_bytes(p, "VALUE ", 6);
+    return put_bytes(p, key.data + call->prefix_bytes, key.size - call->prefix_bytes);
+}
+
+/* Writes the rest of the line before a value of `size` bytes. */
+static inline uint8_t *put_numbers(uint8_t *p,
+                                   const struct kv_memcached_call *call,
+                                   const Kv__KeyValue *kv,
+                                   size_t size,
+                                   uint64_t cas)
+{
+    *p++ = ' ';
+    p = kv_memcached_format(p, kv->flags & KV_MEMCACHED_CLIENT_FLAGS);
+    *p++ = ' ';
+    p = kv_memcached_format(p, size);
+    if (call->shows_cas) {
+        *p++ = ' ';
+        p = kv_memcached_format(p, cas);
+    }
+    return put_bytes(p, "\r\n", 2);
+}
+
+static int write_item_in_pieces(const struct kv_memcached_call *call,
+                                struct kv_slice key,
+                                const Kv__KeyValue *kv,
+                                uint64_t cas,
+                                struct kv_buf *to)
+{
+    struct kv_pieces *pieces = call->pieces;
+    const size_t left_out = kv->value.len == 0 ? pieces->ops->open_string(pieces, key, 0, -1) : 0;
+    int status = pieces->ops->reserve(pieces, FRAME_BYTES + key.size);
+    uint8_t *p;
+
+    if (status != 0) {
+        return status;
+    }
+    p = put_key(to->data + to->size, call, key);
+    to->size = (size_t)(put_numbers(p, call, kv, kv->value.len + left_out, cas) - to->data);
+    status = left_out > 0 ? pieces->ops->append_string(pieces)
+                          : pieces->ops->append(pieces, kv_slice_of(kv->value.data, kv->value.len));
+    return status ? status : pieces->ops->append(pieces, kv_slice_str("\r\n"));
+}
+
 static void write_item(struct kv_memcached_call *call,
                        struct kv_slice key,
                        const Kv__Reply *reply,
                        struct kv_memcached_out *out)
 {
-    enum { FRAME_BYTES = sizeof "VALUE    \r\n\r\n" + 3 * (size_t)KV_MEMCACHED_DIGITS_MAX };
     uint64_t cas = 0;
     const Kv__KeyValue *kv = kv_memcached_fetched(call, reply, &cas);
     uint8_t *p;
 
-    if (!kv) {
+    if (!kv || out->status != 0) {
+        return;
+    }
+    if (call->pieces) {
+        out->status = write_item_in_pieces(call, key, kv, cas, out->to);
         return;
     }
     p = kv_buf_reserve(out->to, FRAME_BYTES + key.size + kv->value.len);
@@ -33,28 +84,23 @@ static void write_item(struct kv_memcached_call *call,
         out->status = KV_NO_MEMORY;
         return;
     }
-    p = put_bytes(p, "VALUE ", 6);
-    p = put_bytes(p, key.data + call->prefix_bytes, key.size - call->prefix_bytes);
-    *p++ = ' ';
-    p = kv_memcached_format(p, kv->flags & KV_MEMCACHED_CLIENT_FLAGS);
-    *p++ = ' ';
-    p = kv_memcached_format(p, kv->value.len);
-    if (call->shows_cas) {
-        *p++ = ' ';
-        p = kv_memcached_format(p, cas);
-    }
-    p = put_bytes(put_bytes(put_bytes(p, "\r\n", 2), kv->value.data, kv->value.len), "\r\n", 2);
+    p = put_numbers(put_key(p, call, key), call, kv, kv->value.len, cas);
+    p = put_bytes(put_bytes(p, kv->value.data, kv->value.len), "\r\n", 2);
     out->to->size = (size_t)(p - out->to->data);
 }
 
 static void
 render_get(struct kv_memcached_call *call, const Kv__Reply *reply, struct kv_memcached_out *out)
 {
+    const struct kv_slice end = {(const uint8_t *)"END\r\n", call->is_partial ? 0 : 5};
+
     for (uint32_t i = 0; i < call->n_keys; i++) {
         write_item(call, call->keys[i], call->n_keys > 1 ? reply->txn->replies[i] : reply, out);
     }
-    if (!call->is_partial) {
-        kv_memcached_write(out, (struct kv_slice){(const uint8_t *)"END\r\n", 5});
+    if (!call->pieces) {
+        kv_memcached_write(out, end);
+    } else if (out->status == 0) {
+        out->status = call->pieces->ops->append(call->pieces, end);
     }
 }
 
@@ -83,6 +129,7 @@ static void ask_for_keys(struct kv_memcached_step *step, struct kv_slice keys, u
     call->is_partial = call->is_alone = n > KV_MEMCACHED_GET_KEYS_MAX;
     call->n_keys = n = call->is_partial ? KV_MEMCACHED_GET_KEYS_MAX : n;
     call->shows_cas = step->command->has_cas;
+    call->takes_pieces = true;
     call->keys = n > 1 ? kv_memcached_alloc(step, n * sizeof *call->keys) : &call->key;
     if (n > 1) {
         operations = kv_memcached_alloc(step, n * sizeof(Kv__Request *));
