@@ -201,6 +201,7 @@ bool kv_redis_check_pattern(struct kv_redis_call *call, struct kv_slice pattern)
     if (pattern.size <= KV_REDIS_PATTERN_BYTES_MAX) {
         return true;
     }
+    call->meets_limit = true;
     kv_redis_write_error(
         call->out, "ERR a pattern has at most %u bytes", KV_REDIS_PATTERN_BYTES_MAX);
     return false;
@@ -216,6 +217,7 @@ bool kv_redis_check_names(struct kv_redis_call *call, uint32_t first)
     if (call->n_words <= first + KV_REDIS_NAMES_MAX && bytes <= KV_REDIS_NAMES_BYTES_MAX) {
         return true;
     }
+    call->meets_limit = true;
     kv_redis_write_error(call->out,
                          "ERR '%s' takes at most %u names of %llu bytes together: ask for fewer",
                          call->command->name,

@@ -1,5 +1,6 @@
 /* DUMP and RESTORE: the payloads of redis, as the content of a key. */
 #include "common/assert.h"
+#include "proto/gates.h"
 #include "proto/redis/command.h"
 #include "proto/redis/rdb/rdb.h"
 
@@ -225,6 +226,11 @@ void kv_redis_translate_restore(struct kv_redis_call *call)
         return;
     }
     content = read_payload(call, &error);
+    if (!content && error.status == KV_TOO_LARGE &&
+        !kv_redis_is_before(call, KV_SINCE_WHOLE_MULTI)) {
+        kv_redis_refuse(call, error.status, error.message, "");
+        return;
+    }
     if (!content) {
         refuse(call, &options, error.message);
         return;

@@ -1,6 +1,7 @@
 /* Channels. The connection has the subscriptions (server/api/redis/resp_topics.c); the host counts
  * them by name, for PUBLISH and PUBSUB. The state machine has the counts of all nodes. */
 #include "common/math/min_max.h"
+#include "proto/gates.h"
 #include "proto/redis/access.h"
 #include "proto/redis/glob.h"
 #include "proto/redis/shards.h"
@@ -235,9 +236,14 @@ static void list(const struct kv_redis_call *call, struct kv_slice name, struct 
 static void
 end_listing(const struct kv_redis_call *call, struct listing *listing, struct kv_redis_out *out)
 {
+    const bool is_too_long =
+        listing->out.status != 0 || listing->out.steps > KV_REDIS_MATCH_STEPS_MAX;
+
     if (listing->out.status == KV_NO_MEMORY && call->host->is_of_machine) {
         out->status = KV_NO_MEMORY;
-    } else if (listing->out.status != 0 || listing->out.steps > KV_REDIS_MATCH_STEPS_MAX) {
+    } else if (is_too_long && call->host->is_of_machine && call->version >= KV_SINCE_WHOLE_MULTI) {
+        out->status = KV_TOO_LARGE; /* stops the script */
+    } else if (is_too_long) {
         kv_redis_write_error(out,
                              "ERR too many channels to list: give a pattern that begins with "
                              "more of their name");

@@ -1,4 +1,4 @@
-/* Scripts: the commands that store and run them, and what a running script does to the machine
+/* Scripts: how they are stored and run, and what a running script does to the machine
  * (docs/internals/scripts.md). Each call of a script is an operation, as those of a transaction
  * are.
  */
@@ -18,7 +18,6 @@
 
 enum {
     COPIED_PER_ELEMENT = 64, /* items of the table */
-    PRESENT_BYTES = 2,       /* of one boolean in a reply */
     LONG_ELEMENT_BYTES = 1024,
     COMPARED_STEP_BYTES = 256,
     JSON_WORK_PER_ELEMENT = 4, /* of a script, which takes about 1 us */
@@ -215,14 +214,14 @@ static void keep_if_room(struct kv_machine *machine, struct kv_scripts_item item
     kv_scripts_settle(&machine->scripts, saved, is_kept);
 }
 
-static struct kv_scripts_item item_of(const struct kv_script_image *image)
+struct kv_scripts_item kv_script_item_of(const struct kv_script_image *image)
 {
     return (struct kv_scripts_item){
         .kind = KV_SCRIPTS_SCRIPT, .name = kv_slice_str(image->sha1), .body = image->text.bytes};
 }
 
-static const struct kv_scripts_item *
-find(const struct kv_machine *machine, enum kv_scripts_kind kind, struct kv_slice name)
+const struct kv_scripts_item *
+kv_script_find(const struct kv_machine *machine, enum kv_scripts_kind kind, struct kv_slice name)
 {
     uint8_t small[KV_LUA_NAME_BYTES_MAX];
 
@@ -238,6 +237,8 @@ struct script {
     uint64_t refunded_steps; /* of those elements */
     uint64_t data_bytes;     /* the most that the store has had during the run */
     bool has_written;
+    /* The first limit that a call has met and that Redis lacks. Its status is 0 until then. */
+    struct kv_refusal met;
 };
 
 static int refuse_work(const struct script *script, uint64_t limit)
@@ -313,6 +314,69 @@ static int check_limits(const struct script *script, const struct kv_answer *cal
                         status,
                         "the script is stopped and has changed nothing: %s",
                         call->refusal.error.message);
+}
+
+/* A script may handle the refusal of a call, but must then change nothing: its writes may rely on
+ * that call, as a DEL relies on the LRANGE before it. */
+static int check_met(const struct script *script)
+{
+    if (script->met.error.status == 0 || !script->has_written) {
+        return 0;
+    }
+    script->answer->refusal = script->met;
+    return script->met.error.status;
+}
+
+static int meet_limit(struct script *script, int status, const struct kv_refusal *refusal)
+{
+    if (script->met.error.status == 0) {
+        /* The other fields of a hint borrow from the call. */
+        script->met.hint.limit = refusal->hint.limit;
+        script->met.hint.limit_value = refusal->hint.limit_value;
+        kv_error_set(&script->met.error,
+                     status,
+                     "the script is stopped and has changed nothing: %s",
+                     refusal->error.message);
+    }
+    return check_met(script);
+}
+
+static int refused(void *arg, struct kv_slice error)
+{
+    struct kv_refusal refusal = {.hint = KV__HINT__INIT};
+
+    kv_error_set(&refusal.error, KV_TOO_LARGE, "%.*s", (int)error.size, (const char *)error.data);
+    return meet_limit(arg, KV_TOO_LARGE, &refusal);
+}
+
+/* Redis has a full store too, and a slot that moves. So these stay errors for the script. */
+static int check_call(struct script *script, const Kv__Request *request, struct kv_answer *call)
+{
+    const int status = -(int)call->reply.code;
+    struct kv_answer cut;
+
+    if (status == 0 && kv_reply_is_cut(request, &call->reply)) {
+        kv_answer_init(&cut);
+        return meet_limit(script,
+                          kv_reply_too_large(script->machine, &cut, "read less in one call"),
+                          &cut.refusal);
+    }
+    if (status == KV_OUT_OF_BOUNDS &&
+        request->command_case == KV__REQUEST__COMMAND_LIMITER_ACQUIRE) {
+        return meet_limit(script, KV_TOO_LARGE, &call->refusal);
+    }
+    if (status != KV_NO_SPACE && status != KV_BUSY && kv_answer_meets_limit(call, status)) {
+        return meet_limit(script, status, &call->refusal);
+    }
+    return check_met(script);
+}
+
+int kv_script_met_limit(const struct kv_answer *answer)
+{
+    const bool is_of_script = answer->reply.result_case == KV__REPLY__RESULT_SCRIPT ||
+                              answer->reply.result_case == KV__REPLY__RESULT_SCRIPT_READ;
+
+    return is_of_script ? answer->refusal.error.status : 0;
 }
 
 /* No node has seen the request, so the gates of the active version are checked here. From version
@@ -455,7 +519,13 @@ static int execute(void *arg, const Kv__Request *request, const Kv__Reply **ret_
                                 machine->store.written_max,
                                 "it writes too many bytes");
     }
-    return check_limits(script, call);
+    status = check_limits(script, call);
+    if (status != 0 || !kv_machine_has(machine, KV_SINCE_WHOLE_MULTI)) {
+        return status;
+    }
+    /* A message without a topic counts no bytes. */
+    script->has_written |= call->reply.result_case == KV__REPLY__RESULT_PUBLISH;
+    return check_call(script, request, call);
 }
 
 /* ---------------------------------------------------------------- script, script_read */
@@ -503,8 +573,9 @@ static int find_text(const struct kv_machine *machine,
         *ret_text = kv_script_text_of(command->text, false);
         return 0;
     }
-    item = is_function ? find(machine, KV_SCRIPTS_FUNCTION, kv_slice_of_proto(command->function))
-                       : find(machine, KV_SCRIPTS_SCRIPT, kv_slice_of_proto(command->sha1));
+    item = is_function
+               ? kv_script_find(machine, KV_SCRIPTS_FUNCTION, kv_slice_of_proto(command->function))
+               : kv_script_find(machine, KV_SCRIPTS_SCRIPT, kv_slice_of_proto(command->sha1));
     if (!item) {
         return kv_error_set(ret_error,
                             KV_NOT_FOUND,
@@ -544,8 +615,8 @@ static void keep_for_later(struct kv_machine *machine,
                            const struct kv_script_outcome *outcome)
 {
     if (run->command->source_case == KV__SCRIPT__SOURCE_TEXT &&
-        !find(machine, KV_SCRIPTS_SCRIPT, kv_slice_str(run->image->sha1))) {
-        keep_if_room(machine, item_of(run->image));
+        !kv_script_find(machine, KV_SCRIPTS_SCRIPT, kv_slice_str(run->image->sha1))) {
+        keep_if_room(machine, kv_script_item_of(run->image));
     }
     for (size_t i = 0; i < outcome->n_cursors; i++) {
         keep_if_room(machine, outcome->cursors[i]);
@@ -575,13 +646,15 @@ static int perform(struct kv_machine *machine,
 
 int kv_run_script(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
 {
-    static const struct kv_script_ops ops = {count_work, count_steps, execute};
+    static const struct kv_script_ops ops = {count_work, count_steps, execute, refused};
     const bool is_read = request->command_case == KV__REQUEST__COMMAND_SCRIPT_READ;
     const struct kv_caller *caller = &machine->caller;
     const bool is_replayed =
         !machine->reading && machine->applied_index <= machine->unobserved_index;
-    struct script script = {
-        .machine = machine, .answer = answer, .data_bytes = kv_machine_live_bytes(machine)};
+    struct script script = {.machine = machine,
+                            .answer = answer,
+                            .data_bytes = kv_machine_live_bytes(machine),
+                            .met.hint = KV__HINT__INIT};
     struct kv_script_run run = {
         .command = request->script,
         .is_read_only = is_read || request->script->read_only,
@@ -615,6 +688,7 @@ int kv_run_script(struct kv_machine *machine, const Kv__Request *request, struct
     if (!is_read) {
         keep_for_later(machine, &run, &outcome);
     }
+    answer->refusal = script.met;
     answer->result.script = outcome.result;
     KV_ANSWER(answer, SCRIPT, script, script);
     answer->reply.result_case = is_read ? KV__REPLY__RESULT_SCRIPT_READ : KV__REPLY__RESULT_SCRIPT;
@@ -626,164 +700,4 @@ int kv_run_script_read(struct kv_machine *machine,
                        struct kv_answer *answer)
 {
     return kv_run_script(machine, request, answer);
-}
-
-/* ---------------------------------------------------------------- load, exists, flush */
-
-int kv_validate_script_load(const Kv__Request *request,
-                            const struct kv_machine_settings *settings,
-                            struct kv_error *ret_error)
-{
-    (void)settings;
-    return kv_check_script_text(request->script_load->text, ret_error);
-}
-
-struct amount {
-    uint64_t n, bytes;
-};
-
-static void add_to(struct amount *amount, const struct kv_scripts_item *item)
-{
-    amount->n += item->kind == KV_SCRIPTS_SCRIPT || item->kind == KV_SCRIPTS_LIBRARY;
-    amount->bytes += kv_scripts_cost(item);
-}
-
-/* Any user may load scripts, and only a flush removes them. So a user gets at most as much of the
- * table as stays free, in texts and in bytes. */
-static int check_share(const struct kv_machine *machine,
-                       const struct kv_scripts_item *loaded,
-                       struct kv_answer *answer)
-{
-    const uint64_t most = kv_allowance_part(&machine->settings, KV_ALLOWANCE_SCRIPTS);
-    struct amount own = {0}, all = {0};
-
-    for (size_t i = 0; i < kv_scripts_place(machine->scripts, KV_SCRIPTS_KINDS); i++) {
-        const struct kv_scripts_item *item = kv_scripts_at(machine->scripts, i);
-
-        if (item->number == loaded->number) {
-            add_to(&own, item);
-        }
-        if (!kv_scripts_is_passing(item)) {
-            add_to(&all, item);
-        }
-    }
-    if (own.n + all.n + 2 <= KV_LUA_STORED_MAX &&
-        own.bytes + all.bytes + 2 * kv_scripts_cost(loaded) <= most) {
-        return 0;
-    }
-    answer->refusal.hint.limit = (char *)(uintptr_t) "scripts";
-    answer->refusal.hint.limit_value = KV_LUA_STORED_MAX;
-    return kv_error_set(&answer->refusal.error,
-                        KV_TOO_LARGE,
-                        "user %s has loaded %" PRIu64 " scripts with %" PRIu64
-                        " bytes, and the rest is for other users: send the text with each run, or "
-                        "flush the scripts",
-                        machine->caller.rights->name,
-                        own.n,
-                        own.bytes);
-}
-
-static bool has_share(const struct kv_machine *machine)
-{
-    const struct kv_caller *caller = &machine->caller;
-
-    return kv_machine_version(machine) >= 11 && caller->mode == KV__AUTH_MODE__AUTH_ON &&
-           caller->rights && !caller->is_root;
-}
-
-/* A script that was only run so far is stored again, so that it makes no room for others. */
-static int
-load(struct kv_machine *machine, const struct kv_script_image *image, struct kv_answer *answer)
-{
-    const uint64_t bytes = kv_scripts_bytes(machine->scripts);
-    struct kv_scripts_item item = item_of(image);
-    const struct kv_scripts_item *former = find(machine, KV_SCRIPTS_SCRIPT, item.name);
-    int status;
-
-    if (former && !kv_slice_equal(former->body, item.body)) {
-        return kv_error_set(&answer->refusal.error,
-                            KV_EXISTS,
-                            "another text with the SHA1 %s is stored: change this one",
-                            image->sha1);
-    }
-    if (former && !kv_scripts_is_passing(former)) {
-        return 0;
-    }
-    if (former) {
-        kv_scripts_remove(&machine->scripts, former);
-    }
-    status = kv_work_on_scripts(machine, answer);
-    if (status == 0 && has_share(machine)) {
-        item.number = KV_SCRIPTS_OF_USER + machine->caller.user_id;
-        status = check_share(machine, &item, answer);
-    }
-    status = status ? status : kv_store_script(machine, &item, answer);
-    return status ? status : kv_check_scripts_space(machine, bytes, answer);
-}
-
-int kv_run_script_load(struct kv_machine *machine,
-                       const Kv__Request *request,
-                       struct kv_answer *answer)
-{
-    const struct kv_script_text text = kv_script_text_of(request->script_load->text, false);
-    Kv__ElementsResult *result = &answer->result.elements;
-    const struct kv_script_image *image = NULL;
-    int status = kv_compile(machine, &text, answer, &image);
-
-    status = status ? status : load(machine, image, answer);
-    if (status != 0) {
-        return status;
-    }
-    kv__elements_result__init(result);
-    result->elements = kv_reply_alloc(machine, sizeof *result->elements);
-    result->elements[result->n_elements++] = kv_reply_bytes(machine, kv_slice_str(image->sha1));
-    KV_ANSWER(answer, SCRIPT_LOAD, script_load, elements);
-    return 0;
-}
-
-KV_VALIDATE_NOTHING(script_exists)
-
-int kv_run_script_exists(struct kv_machine *machine,
-                         const Kv__Request *request,
-                         struct kv_answer *answer)
-{
-    const Kv__ScriptExists *command = request->script_exists;
-    Kv__PresentResult *result = &answer->result.present;
-    const int status = kv_machine_work(machine, command->n_sha1s, answer);
-
-    if (status != 0) {
-        return status;
-    }
-    if (command->n_sha1s * PRESENT_BYTES > kv_reply_room(machine)) {
-        return kv_reply_too_large(machine, answer, "ask for fewer scripts");
-    }
-    kv__present_result__init(result);
-    result->n_present = command->n_sha1s;
-    result->present = kv_reply_alloc(machine, command->n_sha1s * sizeof *result->present);
-    for (size_t i = 0; i < command->n_sha1s; i++) {
-        result->present[i] =
-            find(machine, KV_SCRIPTS_SCRIPT, kv_slice_of_proto(command->sha1s[i])) != NULL;
-    }
-    KV_ANSWER(answer, SCRIPT_EXISTS, script_exists, present);
-    return 0;
-}
-
-KV_VALIDATE_NOTHING(script_flush)
-
-int kv_run_script_flush(struct kv_machine *machine,
-                        const Kv__Request *request,
-                        struct kv_answer *answer)
-{
-    const int status = kv_work_on_scripts(machine, answer);
-
-    (void)request;
-    if (status != 0) {
-        return status;
-    }
-    kv__count_result__init(&answer->result.count);
-    answer->result.count.count =
-        kv_scripts_remove_all(&machine->scripts, KV_SCRIPTS_SCRIPT, NULL, NULL);
-    (void)kv_scripts_remove_all(&machine->scripts, KV_SCRIPTS_CURSOR, NULL, NULL);
-    KV_ANSWER(answer, SCRIPT_FLUSH, script_flush, count);
-    return 0;
 }

@@ -10,6 +10,7 @@
 #include "proto/unpack.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/commands/notices.h"
+#include "server/machine/commands/script.h"
 #include "server/machine/commands/shards/slots.h"
 
 #include <inttypes.h>
@@ -363,9 +364,10 @@ static int run_alone(struct kv_machine *machine,
 
     kv_store_save(&machine->store, &point);
     status = run_operation(machine, step, room, answer);
-    if (status == 0 && is_whole_or_nothing(machine, txn) &&
-        kv_reply_is_cut(step->request, &answer->reply)) {
-        status = kv_reply_too_large(machine, answer, "read less in one transaction");
+    if (status == 0 && is_whole_or_nothing(machine, txn)) {
+        status = kv_reply_is_cut(step->request, &answer->reply)
+                     ? kv_reply_too_large(machine, answer, "read less in one transaction")
+                     : kv_script_met_limit(answer);
     }
     if (status == 0 && !machine->reading) {
         kv_machine_evict_for_changes(machine, &point, live_bytes);

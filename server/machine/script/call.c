@@ -6,6 +6,7 @@
 #include "common/assert.h"
 #include "common/format.h"
 #include "proto/commands.h"
+#include "proto/gates.h"
 #include "proto/pack.h"
 #include "server/machine/script/subscribed.h"
 
@@ -337,6 +338,17 @@ static void execute(struct kv_script_engine *engine, struct kv_redis_call *call)
     kv_copies_rewind(engine->run->copies, engine->run->copies_mark);
 }
 
+static void report_limit(struct kv_script_engine *engine)
+{
+    const size_t start = sizeof "-ERR " - 1, end = engine->answer.size - 2;
+
+    engine->status = engine->run->ops->refused(
+        engine->run->arg, kv_slice_of(engine->answer.data + start, end - start));
+    if (engine->status != 0) {
+        kv_lua_cancel();
+    }
+}
+
 static void
 trace(struct kv_script_engine *engine, const struct kv_redis_call *call, struct kv_slice error)
 {
@@ -382,6 +394,9 @@ bool kv_script_call(lua_State *lua)
     }
     if (out.status != 0) {
         kv_script_exceed("script-memory", KV_LUA_MEMORY_BYTES, "an answer has too many bytes");
+    }
+    if (call.meets_limit && kv_lua_version() >= KV_SINCE_WHOLE_MULTI) {
+        report_limit(engine);
     }
     is_error = engine->answer.data[0] == '-';
     trace(engine,

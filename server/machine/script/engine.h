@@ -74,6 +74,8 @@ struct kv_script_ops {
     uint64_t (*steps)(void *arg);
     /* Runs a request that may be in a transaction. The reply lies in store->arena. */
     int (*execute)(void *arg, const Kv__Request *request, const Kv__Reply **ret_reply);
+    /* Tells that the front has refused a call with this error, for a limit that Redis lacks. */
+    int (*refused)(void *arg, struct kv_slice error);
 };
 
 struct kv_script_run {

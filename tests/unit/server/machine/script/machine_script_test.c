@@ -232,6 +232,11 @@ static void a_full_store_takes_back_a_script_that_has_written(void **state)
     assert_returns(rig, "return redis.call('set', 'q/1', 1)", "+OK");
     assert_raises(rig, ADMIN, "redis.call('set', 'q/2', 1)", "-OOM");
     assert_stopped(rig, SET_A "redis.pcall('set', 'q/2', 1)", KV__CODE__QUOTA, "quota-keys");
+    assert_returns(rig, "redis.pcall('set', 'q/2', 1) return redis.call('exists', 'q/1')", ":1");
+    assert_stopped(rig, "redis.pcall('set', 'q/2', 1) " SET_A, KV__CODE__QUOTA, "quota-keys");
+    rig->rig.version = rig->rig.machine->settings.version = KV_SINCE_WHOLE_MULTI - 1;
+    assert_returns(rig, "redis.pcall('set', 'q/2', 1) return redis.call('set', 'z', 1)", "+OK");
+    rig->rig.version = rig->rig.machine->settings.version = KV_MACHINE_VERSION;
     rig->rig.machine->settings.data_bytes = kv_machine_held_bytes(rig->rig.machine) + 500;
     assert_stopped(
         rig, SET_A "redis.pcall('set', 'b', ('x'):rep(600))", KV__CODE__NO_SPACE, "data-limit");
