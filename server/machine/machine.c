@@ -6,6 +6,7 @@
 #include "common/math/min_max.h"
 #include "proto/entry.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/state/flush.h"
 #include "server/machine/state/hidden.h"
 #include "server/machine/state/retention.h"
 #include "server/machine/store/deadlines.h"
@@ -61,6 +62,7 @@ int kv_machine_begin(struct kv_machine *machine,
     machine->operation = 0;
     machine->expired = false;
     machine->has_backlog = false;
+    machine->store.backlog.looks = machine->store.backlog.bytes = 0;
     machine->served_rest = false;
     machine->store.dropped_bytes = 0;
     kv_wait_expire(machine);
@@ -81,7 +83,9 @@ KV_INLINE bool kv_machine_execute(struct kv_machine *machine,
     if (request->command_case != KV__REQUEST__COMMAND_LEASE_KEEP_ALIVE) {
         kv_machine_expire(machine, KV_EXPIRE_PIECES_BESIDE);
     }
-    if (machine->has_backlog && !kv_store_is_halted(&machine->store) &&
+    machine->store.backlog.request = request;
+    if ((machine->has_backlog || machine->store.flushed.n > 0) &&
+        !kv_store_is_halted(&machine->store) &&
         kv_command_validate(request, &machine->settings, &unused) == 0) {
         kv_machine_expire_named(machine, request);
     }
@@ -98,6 +102,8 @@ KV_INLINE bool kv_machine_execute(struct kv_machine *machine,
         (void)kv_machine_answer(machine, request, KV_COMMAND_WRITE, fn, arg);
     }
     kv_caller_close(&machine->caller);
+    machine->store.backlog.request = NULL;
+    machine->store.backlog.is_too_large = false;
     /* One that begins to wait has made nothing, and nobody can be told yet that it is served. */
     if (answered && kv_waiters_ready(&machine->waiters)) {
         kv_wait_serve(machine);
@@ -126,12 +132,17 @@ bool kv_machine_try_read(struct kv_machine *machine,
                          kv_machine_reply_fn fn,
                          void *arg)
 {
+    struct kv_store *store = &machine->store;
     bool is_answered;
 
     machine->trial_elements = max_elements;
     kv_caller_open(machine, request->identity, &machine->caller);
     machine->is_asked = true;
+    store->backlog.checks_calls = true;
+    /* A read that does not wait for a range of flushed keys sees them all. */
+    store->flushed.is_hiding = store->flushed.n > 0 && !kv_flush_meets(store, request, true);
     is_answered = kv_machine_answer(machine, request, KV_COMMAND_READ, fn, arg);
+    store->backlog.checks_calls = store->flushed.is_hiding = false;
     kv_caller_close(&machine->caller);
     return is_answered;
 }
@@ -158,6 +169,9 @@ void kv_machine_serve_rest(struct kv_machine *machine)
         kv_wait_serve(machine);
         if (kv_hidden_must_clear(&machine->store) && !kv_store_is_halted(&machine->store)) {
             kv_hidden_clear(machine);
+        }
+        if (machine->store.flushed.n > 0 && !kv_store_is_halted(&machine->store)) {
+            kv_flush_step(machine);
         }
         if (!kv_store_is_halted(&machine->store)) {
             kv_machine_evict(machine);
@@ -243,7 +257,7 @@ int64_t kv_machine_next_due_ms(const struct kv_machine *machine)
 
     if (kv_waiters_ready(&machine->waiters) || machine->store.quotas.n_counting > 0 ||
         (machine->store.shards && machine->store.shards->cursor) ||
-        kv_hidden_must_clear(&machine->store)) {
+        kv_hidden_must_clear(&machine->store) || machine->store.flushed.n > 0) {
         return machine->cluster_time_ms;
     }
     if (kv_machine_must_evict(machine)) {

@@ -584,26 +584,32 @@ class DecimalAdd(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., delta: _Optional[bytes] = ..., field: _Optional[bytes] = ...) -> None: ...
 
 class Delete(_message.Message):
-    __slots__ = ["keep_protected", "keys", "limit", "ranges", "return_previous"]
+    __slots__ = ["gradual", "keep_protected", "keys", "limit", "only_asks", "ranges", "return_previous"]
+    GRADUAL_FIELD_NUMBER: _ClassVar[int]
     KEEP_PROTECTED_FIELD_NUMBER: _ClassVar[int]
     KEYS_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
+    ONLY_ASKS_FIELD_NUMBER: _ClassVar[int]
     RANGES_FIELD_NUMBER: _ClassVar[int]
     RETURN_PREVIOUS_FIELD_NUMBER: _ClassVar[int]
+    gradual: bool
     keep_protected: bool
     keys: _containers.RepeatedScalarFieldContainer[bytes]
     limit: int
+    only_asks: bool
     ranges: _containers.RepeatedCompositeFieldContainer[KeyRange]
     return_previous: bool
-    def __init__(self, keys: _Optional[_Iterable[bytes]] = ..., ranges: _Optional[_Iterable[_Union[KeyRange, _Mapping]]] = ..., return_previous: _Optional[bool] = ..., limit: _Optional[int] = ..., keep_protected: _Optional[bool] = ...) -> None: ...
+    def __init__(self, keys: _Optional[_Iterable[bytes]] = ..., ranges: _Optional[_Iterable[_Union[KeyRange, _Mapping]]] = ..., return_previous: _Optional[bool] = ..., limit: _Optional[int] = ..., keep_protected: _Optional[bool] = ..., gradual: _Optional[bool] = ..., only_asks: _Optional[bool] = ...) -> None: ...
 
 class DeleteResult(_message.Message):
-    __slots__ = ["deleted", "previous"]
+    __slots__ = ["deleted", "in_progress", "previous"]
     DELETED_FIELD_NUMBER: _ClassVar[int]
+    IN_PROGRESS_FIELD_NUMBER: _ClassVar[int]
     PREVIOUS_FIELD_NUMBER: _ClassVar[int]
     deleted: int
+    in_progress: bool
     previous: _containers.RepeatedCompositeFieldContainer[KeyValue]
-    def __init__(self, deleted: _Optional[int] = ..., previous: _Optional[_Iterable[_Union[KeyValue, _Mapping]]] = ...) -> None: ...
+    def __init__(self, deleted: _Optional[int] = ..., previous: _Optional[_Iterable[_Union[KeyValue, _Mapping]]] = ..., in_progress: _Optional[bool] = ...) -> None: ...
 
 class Digest(_message.Message):
     __slots__ = ["at_revision", "range"]

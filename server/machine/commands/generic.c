@@ -3,6 +3,7 @@
 #include "server/machine/commands/command.h"
 #include "server/machine/commands/past.h"
 #include "server/machine/commands/shards/slots.h"
+#include "server/machine/state/flush.h"
 #include "server/machine/state/walk.h"
 #include "server/machine/store/shards/filter.h"
 
@@ -250,12 +251,12 @@ static void delete_surveyed(struct deletion *deletion)
     }
 }
 
-int kv_run_delete(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
+static int
+delete_at_once(struct kv_machine *machine, const Kv__Delete *command, struct kv_answer *answer)
 {
-    const Kv__Delete *command = request->delete_;
     /* A client of Redis deletes a range only by a flush. */
     const bool skips_protected =
-        command->keep_protected || machine->store.writer == KV_WRITER_REDIS;
+        command->keep_protected || command->gradual || machine->store.writer == KV_WRITER_REDIS;
     struct deletion deletion = {.machine = machine,
                                 .command = command,
                                 .walk = {.skips_protected = skips_protected, .arg = &deletion}};
@@ -273,15 +274,29 @@ int kv_run_delete(struct kv_machine *machine, const Kv__Request *request, struct
     }
     kv_machine_reserve_kvs(machine, command->return_previous ? deletion.n_found : 0);
     delete_surveyed(&deletion);
-    kv__delete_result__init(&answer->result.delete_);
     answer->result.delete_.deleted = deletion.n_deleted;
     if (command->return_previous) {
         answer->result.delete_.n_previous = deletion.n_deleted;
         answer->result.delete_.previous = machine->kv_pointers;
     }
-    answer->reply.result_case = KV__REPLY__RESULT_DELETE;
-    answer->reply.delete_ = &answer->result.delete_;
     return 0;
+}
+
+int kv_run_delete(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
+{
+    const Kv__Delete *command = request->delete_;
+    int status = 0;
+
+    kv__delete_result__init(&answer->result.delete_);
+    if (kv_flush_takes(machine, request)) {
+        answer->result.delete_.in_progress = kv_flush_run(&machine->store, command);
+    } else if (!command->only_asks) {
+        status = delete_at_once(machine, command, answer);
+    }
+    if (status == 0) {
+        KV_ANSWER(answer, DELETE, delete_, delete_);
+    }
+    return status;
 }
 
 int kv_run_exists(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)

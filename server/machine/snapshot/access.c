@@ -1,5 +1,5 @@
-/* Users, roles, quotas and protected prefixes as items of a snapshot, and back. Nothing that is
- * read is trusted. */
+/* Users, roles, quotas, protected prefixes and flushed ranges as items of a snapshot, and back.
+ * Nothing that is read is trusted. */
 #include "server/machine/snapshot/access.h"
 
 #include "server/machine/snapshot/load_internal.h"
@@ -61,6 +61,24 @@ static int append_quota(struct kv_buf *items, const struct kv_quota *quota)
                                  numbers,
                                  QUOTA_NUMBERS,
                                  kv_slice_of(quota->cursor, quota->cursor_size)});
+}
+
+int kv_flushed_items(const struct kv_machine *machine, struct kv_buf *items)
+{
+    const struct kv_flushed *flushed = &machine->store.flushed;
+    int status = 0;
+
+    for (size_t i = 0; i < flushed->n && status == 0; i++) {
+        const uint64_t revision = (uint64_t)flushed->all[i].revision;
+
+        status = append(items,
+                        &(struct part){.kind = KV_ITEM_FLUSHED,
+                                       .key = kv_buf_slice(&flushed->all[i].start),
+                                       .numbers = &revision,
+                                       .n_numbers = 1,
+                                       .rest = kv_buf_slice(&flushed->all[i].end)});
+    }
+    return status;
 }
 
 int kv_protected_items(const struct kv_machine *machine, struct kv_buf *items)
@@ -229,6 +247,21 @@ static bool load_quota(struct kv_quotas *quotas, const struct kv_item *item)
     }
     quota->requests_per_s = number_of(item, KV_QUOTA_AMOUNTS);
     return true;
+}
+
+int kv_loader_flushed(struct kv_machine_loader *loader,
+                      const struct kv_item *item,
+                      struct kv_error *ret_error)
+{
+    struct kv_store *store = &loader->machine->store;
+    const int64_t revision = item->value.size >= 8 ? (int64_t)kv_get_u64(item->value.data) : 0;
+
+    if (revision < KV_REVISION_FIRST || revision > store->revision ||
+        item->value.size > UINT16_MAX || store->flushed.n == KV_FLUSHED_RANGES_MAX) {
+        return kv_loader_refuse(loader, KV_CORRUPT, ret_error, "a flushed range is malformed");
+    }
+    kv_flushed_add(&store->flushed, revision, item->key, kv_slice_after(item->value, 8));
+    return 0;
 }
 
 /* The records follow, and are counted as they come. */

@@ -25,6 +25,8 @@
  *   WAITER   one for each, by ascending number: waiters_snapshot.c
  *   LEASES   n times u64 id, ttl, deadline, twice the owner plus 1 when it was revoked; by
  *            ascending id: leases.c
+ *   FLUSHED  one for each range of a gradual deletion (machine version 13), the oldest first; the
+ *            key is its start, the value u64 revision and its end
  *   PROTECTED one for each protected prefix (machine version 12), ascending; it is the key
  *   SHARD    one in a cluster with shards (machine version 11); the key is the least key not
  *            counted yet, the value a packed ShardState without move, records and counts of slots
@@ -114,6 +116,7 @@ enum kv_item_kind {
     KV_ITEM_WAITERS = 18,
     KV_ITEM_WAITER = 19,
     KV_ITEM_LEASES = 24,
+    KV_ITEM_FLUSHED = 29,
     KV_ITEM_PROTECTED = 30,
     KV_ITEM_SHARD = 31,
     KV_ITEM_USERS = 32,

@@ -121,6 +121,7 @@ static size_t fixed_size_of(enum kv_item_kind kind)
     case KV_ITEM_SESSION:
     case KV_ITEM_WAITER:
     case KV_ITEM_LEASES:
+    case KV_ITEM_FLUSHED:
     case KV_ITEM_PROTECTED:
     case KV_ITEM_SHARD:
     case KV_ITEM_MOVES:
@@ -142,7 +143,7 @@ static bool is_known(unsigned kind)
            (kind >= KV_ITEM_DROPPED && kind <= KV_ITEM_ARCHIVED) || kind == KV_ITEM_CHANGE ||
            kind == KV_ITEM_ELEMENT_CHANGE || kind == KV_ITEM_EVICTED || kind == KV_ITEM_USE ||
            kind == KV_ITEM_CREATED || kind == KV_ITEM_END ||
-           (kind >= KV_ITEM_PROTECTED && kind <= KV_ITEM_MOVES) || kind == KV_ITEM_MOVED;
+           (kind >= KV_ITEM_FLUSHED && kind <= KV_ITEM_MOVES) || kind == KV_ITEM_MOVED;
 }
 
 /* Changes of keys and of elements are one log. */
@@ -508,6 +509,8 @@ load_item(struct kv_machine_loader *loader, const struct kv_item *item, struct k
         return load_waiter(loader, item, ret_error);
     case KV_ITEM_LEASES:
         return load_leases(loader, item, ret_error);
+    case KV_ITEM_FLUSHED:
+        return kv_loader_flushed(loader, item, ret_error);
     case KV_ITEM_PROTECTED:
         return kv_loader_protected(loader, item, ret_error);
     case KV_ITEM_SHARD:

@@ -111,6 +111,9 @@ void kv_loader_release_loose(struct kv_machine_loader *loader);
 int kv_loader_access(struct kv_machine_loader *loader,
                      const struct kv_item *item,
                      struct kv_error *ret_error);
+int kv_loader_flushed(struct kv_machine_loader *loader,
+                      const struct kv_item *item,
+                      struct kv_error *ret_error);
 int kv_loader_protected(struct kv_machine_loader *loader,
                         const struct kv_item *item,
                         struct kv_error *ret_error);

@@ -90,6 +90,7 @@ static int open_view(struct kv_machine *machine, bool has_past, struct kv_machin
     view->hash = XXH3_createState();
     if (!view->hash || XXH3_64bits_reset(view->hash) != XXH_OK ||
         (has_past && add_past(view, machine) != 0) || kv_copies_grow(&view->copies) != 0 ||
+        kv_flushed_items(machine, &view->access) != 0 ||
         kv_protected_items(machine, &view->access) != 0 ||
         kv_shards_item(machine, &view->access) != 0 ||
         kv_access_items(machine, &view->access) != 0 ||

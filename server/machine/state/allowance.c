@@ -149,12 +149,15 @@ void kv_allowance_start(struct kv_machine *machine, bool is_write)
 {
     const uint64_t all = full_allowance(machine);
     const uint64_t spare = all / SPARE_SHARE;
-    const uint64_t flood = is_write && machine->entry_changed ? flood_above(machine, spare) : 0;
+    const bool shares = is_write && machine->entry_changed;
+    const uint64_t flood = shares ? flood_above(machine, spare) : 0;
+    const uint64_t backlog = shares ? machine->store.backlog.bytes : 0;
     const uint64_t loan = is_write ? kv_allowance_loan(machine) : 0;
+    const uint64_t left = all - kv_min_u64(flood, all - spare) + loan;
 
-    machine->store.held.max_bytes = all - kv_min_u64(flood, all - spare) + loan;
+    machine->store.held.max_bytes = left - kv_min_u64(backlog, left - spare);
     machine->store.written_max = part_of(&machine->settings, KV_ALLOWANCE_WRITTEN);
-    machine->store.held.is_shared = flood > 0;
+    machine->store.held.is_shared = (flood | backlog) > 0;
     if (is_write && machine->settings.memory_room_bytes != 0) {
         machine->store.written_max = kv_max_u64(
             machine->store.written_max, kv_min_u64(all + loan, KV_COMMAND_WRITTEN_BYTES_MAX));
@@ -169,7 +172,30 @@ void kv_allowance_grant(struct kv_machine *machine, uint64_t bytes)
 
 bool kv_allowance_was_short(const struct kv_machine *machine)
 {
-    return machine->store.held.was_exceeded && machine->store.held.is_shared;
+    return (machine->store.held.was_exceeded && machine->store.held.is_shared) ||
+           machine->store.backlog.is_too_large;
+}
+
+static bool take_backlog_bytes(struct kv_machine *machine, uint64_t bytes)
+{
+    struct kv_store *store = &machine->store;
+    const uint64_t left = machine->is_in_command
+                              ? less(store->held.max_bytes, kv_held_bytes(&store->held))
+                              : full_allowance(machine) + kv_allowance_loan(machine);
+
+    store->backlog.is_too_large |= store->backlog.bytes + bytes > left;
+    store->backlog.bytes += store->backlog.is_too_large ? 0 : bytes;
+    return !store->backlog.is_too_large;
+}
+
+bool kv_allowance_take_backlog(struct kv_machine *machine, const struct kv_record *record)
+{
+    return take_backlog_bytes(machine, KV_HELD_ELEMENT_BYTES + kv_record_key_size(record));
+}
+
+bool kv_allowance_take_backlog_keys(struct kv_machine *machine, uint64_t n)
+{
+    return take_backlog_bytes(machine, n * KV_HELD_ELEMENT_BYTES);
 }
 
 KV_INLINE bool kv_allowance_is_flooded(const struct kv_machine *machine)

@@ -9,6 +9,8 @@
 #include "common/assert.h"
 #include "common/fiber.h"
 #include "common/reached.h"
+#include "server/machine/state/due.h"
+#include "server/machine/state/flush.h"
 #include "server/machine/state/hidden.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/store/deadlines.h"
@@ -87,9 +89,12 @@ static size_t expire_key(struct kv_machine *machine, struct kv_slice key, size_t
     /* It may be incomplete, and its owner sends the notification. */
     if (kv_hidden_is_away(&machine->store, key)) {
         KV_REACHED("move-away-key-due");
-        kv_changes_name_rest(machine);
-        kv_store_delete(&machine->store, kv_record_key(record));
-        (void)kv_changes_next_unnamed(machine);
+        kv_flush_remove(machine, record);
+        return 1;
+    }
+    /* The expiry of a field would give it a new version (G3). */
+    if (kv_flush_has(&machine->store, record)) {
+        kv_flush_remove(machine, record);
         return 1;
     }
     life = kv_record_life(record);
@@ -252,6 +257,19 @@ static int expire_due(struct kv_machine *machine, struct kv_record *record)
     return 1;
 }
 
+/* A read-only script cannot wait at a call. It is given up, and runs again as a long read. */
+static void check_call_of_read(struct kv_machine *machine, const Kv__Request *request)
+{
+    struct kv_store *store = &machine->store;
+    const struct kv_due_read call = {
+        .request = request, .now_ms = machine->read_time_ms, .is_trial = true};
+
+    if (store->backlog.checks_calls && kv_machine_read_waits(machine, &call)) {
+        store->gave_up |= machine->read_time_ms > 0;
+        store->backlog.checks_calls = store->flushed.is_hiding = false;
+    }
+}
+
 void kv_machine_expire_named(struct kv_machine *machine, const Kv__Request *request)
 {
     struct kv_store *store = &machine->store;
@@ -259,13 +277,21 @@ void kv_machine_expire_named(struct kv_machine *machine, const Kv__Request *requ
     const enum kv_writer writer = store->writer;
     const bool is_checked = store->cover.is_checked;
 
-    if (!machine->has_backlog || (machine->is_in_command && machine->reading)) {
+    if (machine->is_in_command && machine->reading) {
+        check_call_of_read(machine, request);
         return;
     }
-    /* Expiry needs no right of the command. Nor its memory: a tombstone replaces an index entry. */
+    if ((!machine->has_backlog && store->flushed.n == 0) || store->backlog.is_too_large ||
+        kv_flush_takes(machine, request)) {
+        return;
+    }
+    /* The removals need no right of the command, and are not among its versions. */
     store->cover.is_checked = false;
     store->writer = KV_WRITER_NONE;
-    (void)kv_due_visit(machine, request, machine->expired_ms, expire_due);
+    kv_flush_remove_named(machine, request);
+    if (machine->has_backlog && !store->backlog.is_too_large) {
+        (void)kv_due_visit(machine, request, machine->expired_ms, expire_due);
+    }
     store->cover.is_checked = is_checked;
     store->writer = writer;
     store->written_bytes = written_bytes;
@@ -275,9 +301,14 @@ void kv_machine_expire_named(struct kv_machine *machine, const Kv__Request *requ
 
 void kv_machine_expire_key(struct kv_machine *machine, struct kv_slice key)
 {
-    struct kv_record *record = machine->has_backlog ? kv_store_peek(&machine->store, key) : NULL;
+    struct kv_record *record = machine->has_backlog || machine->store.flushed.n > 0
+                                   ? kv_store_peek(&machine->store, key)
+                                   : NULL;
 
-    if (kv_due_is_key(machine, record, machine->expired_ms)) {
+    if (kv_flush_has(&machine->store, record)) {
+        kv_flush_remove(machine, record);
+        finish_revision(machine);
+    } else if (machine->has_backlog && kv_due_is_key(machine, record, machine->expired_ms)) {
         expire_record(machine, record);
         finish_revision(machine);
     }

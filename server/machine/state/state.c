@@ -2,6 +2,7 @@
 
 #include "common/inline.h"
 #include "server/machine/script/engine.h"
+#include "server/machine/state/flush.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/store/shards/moves.h"
 
@@ -41,6 +42,8 @@ int kv_machine_open(struct kv_machine **ret_machine)
     machine->records_per_piece = KV_PIECE_RECORDS;
     machine->move_late_ms = KV_MOVE_LATE_MS;
     machine->sweep_per_entry = KV_HIDDEN_SWEPT_KEYS;
+    machine->store.backlog.flush_at_once_keys = KV_FLUSH_AT_ONCE_KEYS;
+    machine->store.backlog.flush_step_keys = KV_FLUSH_STEP_KEYS;
     *ret_machine = machine;
     return 0;
 }
@@ -154,7 +157,8 @@ uint64_t kv_machine_state_hash(const struct kv_machine *machine)
            machine->leases.hash + kv_users_hash(&machine->users) +
            kv_quotas_hash(&machine->store.quotas) + kv_cache_hash(&machine->store.cache) +
            kv_scripts_hash(machine->scripts) + kv_shards_hash(machine->store.shards) +
-           kv_moves_hash(machine->store.moves) + machine->subscribers.hash;
+           kv_moves_hash(machine->store.moves) + kv_flushed_hash(&machine->store.flushed) +
+           machine->subscribers.hash;
 }
 
 KV_INLINE void kv_machine_count_revision(struct kv_machine *machine)

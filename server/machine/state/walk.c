@@ -14,6 +14,18 @@ struct walker {
     struct kv_bounds bounds;
 };
 
+uint64_t kv_walk_count(const struct kv_store *store, const Kv__KeyRange *range)
+{
+    const struct kv_tree *tree = &store->tree;
+    struct kv_bounds bounds;
+    uint64_t first, end;
+
+    kv_bounds_of(range, &bounds);
+    first = kv_tree_rank(tree, bounds.start);
+    end = bounds.has_end ? kv_tree_rank(tree, bounds.end) : kv_tree_count(tree);
+    return end > first ? end - first : 0;
+}
+
 bool kv_walk_skip_prefix(const struct kv_store *store,
                          struct kv_slice prefix,
                          struct kv_tree_cursor *cursor)

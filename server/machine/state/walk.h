@@ -19,6 +19,8 @@ struct kv_walk {
 
 /* Calls walk->fn in ascending order, and returns its first result that is not 0. Counts no work. */
 int kv_walk_keys(struct kv_store *store, const struct kv_walk *walk);
+/* Counts the live keys of a valid range, whatever their slots. */
+uint64_t kv_walk_count(const struct kv_store *store, const Kv__KeyRange *range);
 /* Moves the cursor after the keys of a prefix. False: no key can follow them. */
 bool kv_walk_skip_prefix(const struct kv_store *store,
                          struct kv_slice prefix,

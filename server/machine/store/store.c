@@ -56,6 +56,7 @@ void kv_store_deinit(struct kv_store *store)
     kv_cache_deinit(&store->cache);
     kv_slabs_deinit(&store->slabs);
     kv_dropped_deinit(&store->dropped);
+    kv_flushed_deinit(&store->flushed);
     kv_quotas_deinit(&store->quotas);
     kv_moves_close(store->moves);
     kv_shards_close(store->shards);
@@ -97,8 +98,13 @@ struct kv_record *kv_store_peek(const struct kv_store *store, struct kv_slice ke
 
 struct kv_record *kv_store_get(const struct kv_store *store, struct kv_slice key)
 {
+    struct kv_record *record = kv_store_peek(store, key);
+
     kv_cover_assert(&store->cover, key, KV_TOUCH_LOOK);
-    return kv_store_peek(store, key);
+    return store->flushed.is_hiding && record &&
+                   kv_flushed_has(&store->flushed, &store->cache.protected, record)
+               ? NULL
+               : record;
 }
 
 static bool has_passed_too_many(struct kv_store *store)

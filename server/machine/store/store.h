@@ -19,6 +19,7 @@
 #include "server/machine/store/pack/sweep.h"
 #include "server/machine/store/pack/weight.h"
 #include "server/machine/store/past/past.h"
+#include "server/machine/store/protect/flushed.h"
 #include "server/machine/store/quotas.h"
 #include "server/machine/store/tree/tree.h"
 
@@ -44,6 +45,16 @@ enum {
     KV_HELD_ELEMENT_BYTES = 128, /* of structs for an element of work: most take less than 80 */
     KV_HELD_VERSION_BYTES = 48,  /* of a version in its tree and in the event log */
     KV_HELD_KEY_BYTES = 64,      /* more for a key: its notices, or its place in a reply */
+};
+
+/* The *backlog* are the due and flushed keys that wait for their removal. A write first removes
+ * those that it names. */
+struct kv_key_backlog {
+    const Kv__Request *request; /* of the log, while it runs */
+    bool is_too_large;          /* that request names more than it may remove, and gets BUSY */
+    bool checks_calls;          /* a read runs on the core: its scripts must not meet the backlog */
+    uint64_t looks, bytes;      /* that the long ranges of the entry's writes have taken for it */
+    uint64_t flush_at_once_keys, flush_step_keys; /* state/flush.h; tests lower them */
 };
 
 /* The origin of a change. Expiry and loading have none, and leave by_redis and the class as they
@@ -113,6 +124,9 @@ struct kv_store {
     struct kv_copies copies;
     struct kv_cover cover;
     struct kv_notices notices;
+
+    struct kv_key_backlog backlog;
+    struct kv_flushed flushed;
 };
 
 /* Why a command is refused. */
@@ -172,7 +186,7 @@ static inline uint64_t kv_store_versions(const struct kv_store *store)
 }
 
 /* --- reading: any record may be a copy (pack/copies.h), so addresses tell nothing --- */
-/* Live now, or NULL. */
+/* Live now, or NULL. A read on the core finds no flushed key. */
 struct kv_record *kv_store_get(const struct kv_store *store, struct kv_slice key);
 /* The same outside of a command, or beside one that has paused. */
 struct kv_record *kv_store_peek(const struct kv_store *store, struct kv_slice key);

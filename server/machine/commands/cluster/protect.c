@@ -1,5 +1,6 @@
 /* Protect and ProtectList. */
 #include "server/machine/commands/command.h"
+#include "server/machine/state/flush.h"
 
 int kv_validate_protect(const Kv__Request *request,
                         const struct kv_machine_settings *settings,
@@ -36,6 +37,9 @@ int kv_run_protect(struct kv_machine *machine, const Kv__Request *request, struc
     const struct kv_slice prefix = kv_slice_of_proto(request->protect->prefix);
     const struct kv_protected *set = &machine->store.cache.protected;
 
+    if (kv_flush_check_idle(&machine->store, &answer->refusal.error) != 0) {
+        return KV_BUSY;
+    }
     if (request->protect->remove) {
         return unprotect(&machine->store, prefix, &answer->refusal.error);
     }

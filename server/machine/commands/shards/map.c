@@ -4,6 +4,7 @@
 #include "common/math/min_max.h"
 #include "server/machine/commands/shards/move.h"
 #include "server/machine/commands/shards/slots.h"
+#include "server/machine/state/flush.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -630,6 +631,9 @@ int kv_run_shard_set(struct kv_machine *machine,
     if (kv_machine_version(machine) < KV_SHARDS_VERSION) {
         return kv_error_set(
             error, KV_UNSUPPORTED, "shards are not active yet: upgrade the cluster");
+    }
+    if (kv_flush_check_idle(&machine->store, error) != 0) {
+        return KV_BUSY;
     }
     if (set->change_case == KV__SHARD_SET__CHANGE_AT_BOOTSTRAP) {
         found_without_slots(machine);

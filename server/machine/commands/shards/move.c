@@ -5,6 +5,7 @@
 #include "proto/bytes.h"
 #include "server/machine/commands/cluster/cache.h"
 #include "server/machine/commands/shards/move_pace.h"
+#include "server/machine/state/flush.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -449,10 +450,10 @@ int kv_run_move_step(struct kv_machine *machine,
                         .id = command->id,
                         .result.number = command->id->number,
                         .error = &answer->refusal.error};
-    int status;
+    int status = kv_flush_check_idle(&machine->store, step.error);
 
     (void)find_slots(command, &step.slots);
-    status = take_step(machine, command, &step);
+    status = status ? status : take_step(machine, command, &step);
     if (status == 0) {
         answer->reply.result_case = KV__REPLY__RESULT_MOVE_STEP;
         answer->reply.move_step = kv_move_result(machine, command->id->source, step.result);

@@ -8,6 +8,7 @@
 #include "server/machine/commands/shards/move.h"
 #include "server/machine/commands/shards/slots.h"
 #include "server/machine/commands/types/stream.h"
+#include "server/machine/state/due.h"
 #include "server/machine/store/memory.h"
 
 #include <inttypes.h>
@@ -535,6 +536,9 @@ static void serve(struct kv_machine *machine, struct kv_waiter *waiter)
     if (waiter->request.size > 0) {
         own = unpack_request(waiter);
     }
+    if (own && kv_machine_is_flushing(machine)) {
+        kv_machine_expire_named(machine, own);
+    }
     if (own && own->command_case == KV__REQUEST__COMMAND_LIST_MOVE) {
         kv_machine_expire_key(machine, kv_slice_of_proto(own->list_move->to));
     }
@@ -576,7 +580,8 @@ void kv_wait_serve(struct kv_machine *machine)
            (queue = kv_waiters_ready(&machine->waiters))) {
         const bool is_stream = queue->type == KV__TYPE__TYPE_STREAM;
 
-        if (machine->has_backlog && kv_wait_is_due(&machine->store, queue)) {
+        if ((machine->has_backlog || kv_machine_is_flushing(machine)) &&
+            kv_wait_is_due(&machine->store, queue)) {
             kv_machine_expire_key(machine, kv_waiters_queue_key(queue));
         }
         if (kv_wait_is_due(&machine->store, queue)) {
