@@ -11,6 +11,7 @@
 #include "proto/gates.h"
 #include "proto/pack.h"
 #include "server/machine/commands/shards/slots.h"
+#include "server/machine/state/evict_streams.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -26,6 +27,8 @@ enum {
     REFUNDS_VERSION = 12,
     REFUND_PARTS = 20000,
     REFUND_BYTES = 16,
+    /* From KV_SINCE_LARGE_SCRIPTS on, each of the first calls gives such a part back, too. */
+    FREE_CALLS = 500000,
     FREE_IMAGE_BYTES = KV_LUA_MEMORY_BYTES / KV_LUA_FREE_TEXTS_MAX / 2,
 };
 
@@ -186,13 +189,18 @@ int kv_store_script(struct kv_machine *machine,
     return status;
 }
 
-int kv_check_scripts_space(const struct kv_machine *machine,
+int kv_check_scripts_space(struct kv_machine *machine,
                            uint64_t bytes_before,
                            struct kv_answer *answer)
 {
-    return kv_scripts_bytes(machine->scripts) <= bytes_before
-               ? 0
-               : kv_machine_check_room(machine, 0, &answer->refusal);
+    const uint64_t limit = kv_settings_data_limit(&machine->settings);
+    const uint64_t held = kv_machine_held_bytes(machine);
+
+    if (kv_scripts_bytes(machine->scripts) <= bytes_before || limit == 0 || held <= limit) {
+        return 0;
+    }
+    kv_machine_evict_streams(machine, held - limit);
+    return kv_machine_check_room(machine, 0, &answer->refusal);
 }
 
 /* Stores what a run leaves behind, if there is room. The run succeeds without it, too. */
@@ -236,6 +244,9 @@ struct script {
     uint64_t own_elements;   /* of Lua itself; from version 11 on also one for each call */
     uint64_t refunded_steps; /* of those elements */
     uint64_t data_bytes;     /* the most that the store has had during the run */
+    uint64_t stored_bytes;   /* store.data_bytes at its start */
+    uint64_t n_calls;
+    uint64_t free_steps; /* that the first calls have given back beside refunded_steps */
     bool has_written;
     /* The first limit that a call has met and that Redis lacks. Its status is 0 until then. */
     struct kv_refusal met;
@@ -261,7 +272,8 @@ static int check_steps(const struct script *script)
 {
     const uint64_t most = script->machine->settings.script_steps;
 
-    return script->own_elements * KV_LUA_STEPS_PER_ELEMENT - script->refunded_steps <= most
+    return script->own_elements * KV_LUA_STEPS_PER_ELEMENT <=
+                   most + script->refunded_steps + script->free_steps
                ? 0
                : kv_script_refuse(&script->answer->refusal,
                                   "script-steps",
@@ -448,12 +460,20 @@ static bool is_of_json(const Kv__Request *request)
 static void charge_long_elements(struct script *script, const Kv__Request *request, uint64_t work)
 {
     struct weighing weighing = {.store = &script->machine->store, .n_elements = work - 1};
+    const struct kv_caller *caller = &script->machine->caller;
 
     if (work > 1 && is_of_json(request)) {
         script->own_elements += work / JSON_WORK_PER_ELEMENT;
     } else if (work > 1 && kv_machine_version(script->machine) >= 11) {
+        uint64_t elements;
+
         (void)kv_command_needs(request, weigh_key, &weighing);
-        script->own_elements += weighing.bytes / COMPARED_STEP_BYTES / KV_LUA_STEPS_PER_ELEMENT;
+        elements = weighing.bytes / COMPARED_STEP_BYTES / KV_LUA_STEPS_PER_ELEMENT;
+        script->own_elements += elements;
+        /* The limits of a user's work must follow the time, too. */
+        if (caller->work_max != 0 || caller->has_work_rate) {
+            script->machine->store.work += elements;
+        }
     }
 }
 
@@ -461,12 +481,22 @@ static void charge_long_elements(struct script *script, const Kv__Request *reque
  * on the same keys again and again soon gets no more. */
 static void refund(struct script *script, uint64_t work)
 {
-    const uint64_t steps = script->machine->settings.script_steps / REFUND_PARTS;
+    const struct kv_machine *machine = script->machine;
+    const uint64_t steps = machine->settings.script_steps / REFUND_PARTS;
+    const uint64_t used = script->own_elements * KV_LUA_STEPS_PER_ELEMENT - script->free_steps;
+    const bool is_generous = kv_machine_has(machine, KV_SINCE_LARGE_SCRIPTS);
+    const uint64_t stored_bytes = machine->store.data_bytes;
+    /* The weight of a small element pays for less than it takes to test and add it. */
+    const uint64_t added_bytes =
+        is_generous ? stored_bytes - kv_min_u64(stored_bytes, script->stored_bytes) : 0;
 
-    script->data_bytes = kv_max_u64(script->data_bytes, kv_machine_live_bytes(script->machine));
-    script->refunded_steps = kv_min_u64(kv_min_u64(script->refunded_steps + work * steps,
-                                                   script->own_elements * KV_LUA_STEPS_PER_ELEMENT),
+    script->data_bytes =
+        kv_max_u64(script->data_bytes, kv_machine_live_bytes(machine) + added_bytes);
+    script->refunded_steps = kv_min_u64(kv_min_u64(script->refunded_steps + work * steps, used),
                                         script->data_bytes / REFUND_BYTES * steps);
+    if (is_generous && script->n_calls++ < FREE_CALLS) {
+        script->free_steps += kv_min_u64(steps, used - script->refunded_steps);
+    }
 }
 
 static int execute(void *arg, const Kv__Request *request, const Kv__Reply **ret_reply)
@@ -654,6 +684,7 @@ int kv_run_script(struct kv_machine *machine, const Kv__Request *request, struct
     struct script script = {.machine = machine,
                             .answer = answer,
                             .data_bytes = kv_machine_live_bytes(machine),
+                            .stored_bytes = machine->store.data_bytes,
                             .met.hint = KV__HINT__INIT};
     struct kv_script_run run = {
         .command = request->script,

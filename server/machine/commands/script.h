@@ -23,8 +23,9 @@ kv_script_find(const struct kv_machine *machine, enum kv_scripts_kind kind, stru
 int kv_store_script(struct kv_machine *machine,
                     const struct kv_scripts_item *item,
                     struct kv_answer *answer) KV_MUST_CHECK;
-/* KV_NO_SPACE: the table has grown from this size, beyond the data limit. */
-int kv_check_scripts_space(const struct kv_machine *machine,
+/* KV_NO_SPACE: the table has grown from this size, beyond the data limit. Records of DynamoDB
+ * streams make room first. */
+int kv_check_scripts_space(struct kv_machine *machine,
                            uint64_t bytes_before,
                            struct kv_answer *answer) KV_MUST_CHECK;
 /* Takes the answer of a command that has succeeded. Of a script whose call has met a limit that

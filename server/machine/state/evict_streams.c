@@ -5,7 +5,7 @@
  * Invariants:
  * - The streams keep an eighth of the data limit together.
  * - The horizon in a stream's head is its last dropped record, so readers learn of each loss.
- * - No record of the running command is dropped. */
+ * - No record of the running command is dropped, and the tombstones fit its allowance. */
 #include "server/machine/state/evict_streams.h"
 
 #include "common/assert.h"
@@ -165,7 +165,8 @@ static struct kv_streams_id drop_run(const struct eviction *eviction,
     struct kv_streams_id dropped = KV_STREAMS_ID_MIN;
     uint64_t most_bytes = 0, least_bytes = 0;
 
-    while (least_bytes < eviction->wanted_bytes && order_of(stream, is_deleted) <= last_order) {
+    while (least_bytes < eviction->wanted_bytes && order_of(stream, is_deleted) <= last_order &&
+           kv_held_bytes(&store->held) < store->held.max_bytes) {
         if (!stream->has_garbage) {
             const struct kv_record *oldest = kv_streams_find(stream, stream->head.first_id);
 

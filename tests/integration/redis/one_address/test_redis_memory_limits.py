@@ -166,6 +166,23 @@ def test_a_script_deletes_a_million_keys(client):
     assert say(client, "DBSIZE") == b":0\r\n"
 
 
+@pytest.mark.parametrize("member, test, add, n_added", [
+    ("string.format('%x', i):upper()", "'SISMEMBER', 'a', m", "'SADD', 'a', m", 200_000),
+    ("i % 1000", "'SISMEMBER', 'a', m", "'SADD', 'a', m", 1000),
+    ("i", "'GETBIT', 'a', m", "'SETBIT', 'a', m, 1", 200_000),
+], ids=["new", "repeated", "bits"])
+def test_a_script_tests_and_adds_200000_members(node, member, test, add, n_added):
+    script = f"""local n = 0
+                 for i = 1, 200000 do
+                     local m = {member}
+                     if redis.call({test}) == 0 then redis.call({add}) n = n + 1 end
+                 end
+                 return n"""
+    with node.redis() as client:
+        assert say(client, "FLUSHALL") == OK
+        assert client.call("EVAL", script, 0) == b":%d\r\n" % n_added
+
+
 @pytest.mark.parametrize("body", ["", "redis.call('INCR', 'a')", "redis.pcall('LLEN', 'a')"])
 def test_an_endless_script_ends_by_its_steps(client, body):
     answer = client.call("EVAL", f"redis.call('SET', 'a', 1) while true do {body} end", 0)

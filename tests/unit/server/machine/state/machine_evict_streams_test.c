@@ -185,6 +185,10 @@ static void what_is_no_key_gets_room_too(void **state)
         ASK(OK, "lease_grant { ttl_ms: 100000 }");
     }
     assert_true(horizon_of("aaa") > 0);
+    ASK(OK, "script_load { text: '--%s' }", filler(8 * (size_t)RECORD_BYTES));
+    ASK(OK,
+        "library_load { texts: '#!lua name=l\nredis.register_function(\"f\", pairs) --%s' }",
+        filler(8 * (size_t)RECORD_BYTES));
 }
 
 static void the_setting_and_a_missing_head_keep_the_records(void **state)
