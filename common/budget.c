@@ -11,7 +11,7 @@ enum { SMALL_BESIDE_BYTES = 160 * KV_MIB, SMALL_BESIDE_SIXTEENTHS = 5 };
 
 static uint64_t limit;
 static _Atomic uint64_t resident;
-static atomic_bool idle;
+static atomic_bool idle, spares_wanted;
 static _Atomic uint64_t client_share = KV_BUDGET_CLIENT_BYTES_MAX;
 static _Alignas(64) _Atomic uint64_t charged[KV_BUDGET_PARTS];
 
@@ -86,6 +86,17 @@ bool kv_budget_is_idle(void)
 void kv_budget_note_idle(bool is_idle)
 {
     atomic_store_explicit(&idle, is_idle, memory_order_relaxed);
+}
+
+void kv_budget_want_spares(void)
+{
+    atomic_store_explicit(&spares_wanted, true, memory_order_relaxed);
+}
+
+bool kv_budget_take_spares_wanted(void)
+{
+    return atomic_load_explicit(&spares_wanted, memory_order_relaxed) &&
+           atomic_exchange_explicit(&spares_wanted, false, memory_order_relaxed);
 }
 
 bool kv_budget_is_critical(void)

@@ -66,6 +66,10 @@ uint64_t kv_budget_read_room(uint64_t write_bytes);
  * memory that it keeps only for speed, at its next tick. */
 bool kv_budget_is_idle(void);
 void kv_budget_note_idle(bool is_idle);
+/* Notes that a read begins which may need all free memory. The spare replies then go. */
+void kv_budget_want_spares(void);
+/* Tells whether that has happened since the last call. */
+bool kv_budget_take_spares_wanted(void);
 
 /* Returns the share of the store; UINT64_MAX without a limit. */
 uint64_t kv_budget_store_share(void);

@@ -4,6 +4,7 @@
 
 #include "common/budget.h"
 #include "common/limits.h"
+#include "common/memory/available.h"
 #include "common/status.h"
 
 #include <malloc.h>
@@ -21,12 +22,14 @@ enum {
 static int heap_end_bytes; /* M_TRIM_THRESHOLD; 0: malloc chooses it */
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t has_work = PTHREAD_COND_INITIALIZER;
+static pthread_cond_t has_trimmed = PTHREAD_COND_INITIALIZER;
 /* Under the mutex. */
 static void *kept[KV_BLOCKS_KEPT_MAX];
 static size_t n_kept;
 static size_t kept_max = KV_BLOCKS_KEPT_MAX, ahead = KV_BLOCKS_AHEAD;
 static bool is_trim_due;
-static bool is_wanted; /* a block was taken since KV_BLOCKS_AHEAD were ready */
+static uint64_t n_awaited, n_served; /* calls of kv_blocks_trim_all() */
+static bool is_wanted;               /* a block was taken since KV_BLOCKS_AHEAD were ready */
 static bool has_thread;
 static void *unfreed[KV_BLOCKS_UNFREED_MAX];
 static size_t n_unfreed;
@@ -171,14 +174,16 @@ static void trim_heap_ends(void)
     (void)mallopt(M_TRIM_THRESHOLD, heap_end_bytes);
 }
 
-static void trim_if_idle(void)
+/* Also gives back what is kept for speed, if somebody waits for that or the process is idle. */
+static void trim(bool is_awaited)
 {
-    for (void *block; kv_budget_is_idle() && (block = take_kept());) {
+    for (void *block; (is_awaited || kv_budget_is_idle()) && (block = take_kept());) {
         (void)munmap(block, KV_BLOCK_BYTES);
     }
-    if (kv_budget_is_idle() && heap_end_bytes > 0) {
+    if ((is_awaited || kv_budget_is_idle()) && heap_end_bytes > 0) {
         trim_heap_ends();
     }
+    kv_blocks_trim();
 }
 
 void kv_blocks_trim(void)
@@ -192,6 +197,23 @@ void kv_blocks_trim_later(void)
     is_trim_due = true;
     (void)pthread_cond_signal(&has_work);
     (void)pthread_mutex_unlock(&mutex);
+}
+
+void kv_blocks_trim_all(void)
+{
+    uint64_t ticket;
+
+    (void)pthread_mutex_lock(&mutex);
+    ticket = has_thread ? ++n_awaited : 0;
+    is_trim_due = is_trim_due || has_thread;
+    (void)pthread_cond_signal(&has_work);
+    while (has_thread && n_served < ticket) {
+        (void)pthread_cond_wait(&has_trimmed, &mutex);
+    }
+    (void)pthread_mutex_unlock(&mutex);
+    if (ticket != 0) {
+        kv_budget_note_resident(kv_resident_memory());
+    }
 }
 
 size_t kv_blocks_kept(void)
@@ -242,11 +264,15 @@ static void *wait_for_work(void)
             break;
         }
         if (is_trim_due) {
+            const uint64_t ticket = n_awaited;
+            const bool is_awaited = ticket > n_served;
+
             is_trim_due = false;
             (void)pthread_mutex_unlock(&mutex);
-            trim_if_idle();
-            kv_blocks_trim();
+            trim(is_awaited);
             (void)pthread_mutex_lock(&mutex);
+            n_served = ticket;
+            (void)pthread_cond_broadcast(&has_trimmed);
         } else {
             (void)pthread_cond_wait(&has_work, &mutex);
         }
@@ -269,11 +295,16 @@ static void *make_ready(void *arg)
         }
         block = map_block(false);
         if (!block) {
-            return NULL; /* who needs one finds out */
+            break; /* who needs one finds out */
         }
         kv_pages_touch(block, KV_BLOCK_BYTES);
         kv_block_give(block, false);
     }
+    (void)pthread_mutex_lock(&mutex);
+    has_thread = false;
+    (void)pthread_cond_broadcast(&has_trimmed);
+    (void)pthread_mutex_unlock(&mutex);
+    return NULL;
 }
 
 int kv_blocks_start(void)

@@ -33,6 +33,10 @@ void kv_blocks_add_thread(void);
 void kv_blocks_trim(void);
 /* Makes that thread do so. In an idle process it also frees the kept blocks. */
 void kv_blocks_trim_later(void);
+/* Makes it give back all that an idle process does, and waits for that. Then notes the resident
+ * memory in the budget. Takes milliseconds, so not for the core. Does nothing without the thread.
+ */
+void kv_blocks_trim_all(void);
 /* As kv_buf_deinit(), with kv_blocks_free_later() for a large buffer. */
 void kv_buf_deinit_later(struct kv_buf *buf);
 /* Frees memory of malloc on that thread: the kernel takes 0.5 ms for each MiB that it gets back.

@@ -498,7 +498,7 @@ static void free_spare_answers(struct kv_server *server)
 
 void kv_server_flush(struct kv_server *server)
 {
-    if (kv_budget_is_idle()) {
+    if (kv_budget_take_spares_wanted() || kv_budget_is_idle()) {
         free_spare_answers(server);
     }
     if (server->node) {

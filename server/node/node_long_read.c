@@ -13,6 +13,7 @@
 #include "common/assert.h"
 #include "common/fiber.h"
 #include "common/inline.h"
+#include "common/memory/blocks.h"
 #include "common/reached.h"
 #include "proto/pack.h"
 #include "server/machine/memory.h"
@@ -28,6 +29,8 @@ enum {
     READS_IN_PIECES_MAX = 256,
     /* So long a client may take for a piece while its view costs others something. */
     STRAINED_WAIT_MS = 5000,
+    /* A read that has lacked memory begins again if a trim has freed so much more for it. */
+    GAINED_BYTES_MIN = KV_MIB,
 };
 
 /* One that is being read. Its op may end meanwhile, unless it is rendered. */
@@ -49,6 +52,8 @@ struct kv_node_long_read {
     unsigned n_slices;
     bool is_slow;                 /* it is the one that may take any number of slices */
     bool uses_grant;              /* its result has needed more than the allowance */
+    uint64_t granted_bytes;       /* of the slow one */
+    bool has_trimmed;             /* they were too few, so the process has freed what it could */
     bool is_abandoned;            /* it only runs to its end */
     struct kv_node_pieces pieces; /* zeros: its answer is whole */
     bool is_refused;              /* it is abandoned, and does not begin again */
@@ -131,6 +136,12 @@ static void read_all(void *arg)
         kv__request__free_unpacked(read->unpacked, NULL);
         read->unpacked = NULL;
     }
+    /* The grant has followed the resident memory, which includes buffers that are free. */
+    if (read->is_slow && !read->is_abandoned && kv_budget_limit() != 0 &&
+        kv_machine_reader_lacks_memory(read->reader)) {
+        kv_blocks_trim_all();
+        read->has_trimmed = true;
+    }
 }
 
 static void end_slice(void *arg)
@@ -188,12 +199,27 @@ static bool has_slow_read(const struct kv_node *node)
     return false;
 }
 
+static uint64_t free_read_bytes(const struct kv_node *node)
+{
+    return kv_budget_read_room(kv_machine_borrower_bytes(node->machine));
+}
+
 static void set_slow(struct kv_node_long_read *read, bool is_slow)
 {
-    const uint64_t room = kv_budget_read_room(kv_machine_borrower_bytes(read->node->machine));
-
     read->is_slow = is_slow;
-    kv_machine_reader_grant(read->reader, is_slow ? room : 0);
+    read->granted_bytes = is_slow ? free_read_bytes(read->node) : 0;
+    kv_machine_reader_grant(read->reader, read->granted_bytes);
+    if (is_slow && kv_budget_is_low()) {
+        kv_budget_want_spares();
+    }
+}
+
+static bool begins_again(const struct kv_node *node, const struct kv_node_long_read *read)
+{
+    if (read->is_abandoned) {
+        return !read->is_refused && !kv_budget_is_critical();
+    }
+    return read->has_trimmed && free_read_bytes(node) >= read->granted_bytes + GAINED_BYTES_MIN;
 }
 
 static bool is_unwanted(const struct kv_op *op)
@@ -231,7 +257,7 @@ static void finish(struct kv_node *node, struct kv_node_long_read *read)
         finish_pieces(node, read);
     } else if (node->unfit_index != 0) {
         kv_node_fail_unfit(node, op);
-    } else if (read->is_abandoned && !read->is_refused && !kv_budget_is_critical()) {
+    } else if (begins_again(node, read)) {
         op->is_slow = true;
     } else if (!read->has_memory && read->uses_grant) {
         /* Not BUSY: clients would repeat a read that may never fit. */

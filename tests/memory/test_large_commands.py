@@ -8,7 +8,7 @@ import pytest
 
 import capped
 from ended import SANITIZE
-from kvcluster import MIB, kv, wait_until
+from kvcluster import MIB, kv
 from resp import ask, encode
 
 pytestmark = pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer has its own memory")
@@ -91,7 +91,6 @@ def test_copies_of_long_members_stop_at_the_memory(tmp_path):
 
 def test_a_read_takes_free_memory_and_a_write_the_unused_room(tmp_path):
     heap = "local s, t = ('x'):rep(1e6), {} for i = 1, 60 do t[i] = s .. i end return #t"
-    other = 'kvd_memory_bytes{part="other"}'
     options = ["--max-data-bytes=205MiB"]
     with capped.Cluster(tmp_path, 384 * MIB, nodes=1, options=options) as cluster:
         with cluster.nodes[1].redis() as client:
@@ -101,5 +100,8 @@ def test_a_read_takes_free_memory_and_a_write_the_unused_room(tmp_path):
             assert client.call("SET", "s", bytes(MIB)) == b"+OK\r\n"
             assert ask(client, [("COPY", "s", i) for i in range(210)])[-1].startswith(b"-OOM")
             assert b"command-memory" in client.call(*write)
-            wait_until(lambda: cluster.nodes[1].metrics()[other] < 40 * MIB, "a trim of the heap")
             assert client.call(*read) == b":60\r\n"
+            # The buffers of these replies are free, but still resident.
+            for commands in [[("GET", "s")] * 14, [("MGET", *["s"] * 14)]] * 2:
+                ask(client, commands)
+                assert client.call(*read) == b":60\r\n"
