@@ -198,6 +198,7 @@ static void keep_reply(struct flight *flight, struct kv_slice packed)
                                                        kv_slice_of(copy, packed.size))
                                   : NULL;
 
+    kv_link_call_charge(call);
     if (call->error.status == 0 && (!reply || (int)reply->result_case != command)) {
         kv_error_set(&call->error, KV_OUTCOME_UNKNOWN, "the result is missing, or too large");
     } else if (call->error.status == 0 && command == KV__REQUEST__COMMAND_LINK_HELLO &&
@@ -278,6 +279,7 @@ static struct flight *new_flight(struct kv_link_caller *caller, struct kv_link_c
     Kv__Request *request =
         kv_proto_unpack_in(&call->arena, &kv__request__descriptor, call->request);
 
+    kv_link_call_charge(call);
     if (!flight || !request) {
         return NULL;
     }

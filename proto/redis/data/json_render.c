@@ -3,6 +3,7 @@
 #include "proto/redis/data/json.h"
 
 #include "common/assert.h"
+#include "common/budget.h"
 #include "common/math/min_max.h"
 #include "common/text/json_read.h"
 
@@ -21,6 +22,7 @@ struct renderer {
     struct kv_json json;
     struct kv_redis_out *out;
     void *scratch; /* for one string or number */
+    size_t charged_bytes;
 };
 
 static void charge(struct kv_json_work *work, uint64_t steps)
@@ -29,12 +31,22 @@ static void charge(struct kv_json_work *work, uint64_t steps)
     kv_fiber_step_by(steps / STEPS_PER_FIBER_STEP);
 }
 
+/* A small one is not worth the contention. */
+static void replace_scratch(struct renderer *renderer, size_t size)
+{
+    const size_t bytes = size > KV_NET_LARGE_BYTES ? size : 0;
+
+    kv_budget_charge(KV_BUDGET_REPLIES, (int64_t)bytes - (int64_t)renderer->charged_bytes);
+    renderer->charged_bytes = bytes;
+    free(renderer->scratch);
+    renderer->scratch = size > 0 ? malloc(size) : NULL;
+}
+
 static void *allocate(struct kv_json_work *work, size_t size)
 {
     struct renderer *renderer = (struct renderer *)work;
 
-    free(renderer->scratch);
-    renderer->scratch = malloc(size);
+    replace_scratch(renderer, size > 0 ? size : 1);
     work->status = renderer->scratch ? 0 : KV_NO_MEMORY;
     return renderer->scratch;
 }
@@ -53,7 +65,7 @@ static void begin(const Kv__Reply *reply, struct kv_redis_out *out, struct rende
 
 static void finish(struct renderer *renderer)
 {
-    free(renderer->scratch);
+    replace_scratch(renderer, 0);
     if (renderer->out->status == 0) {
         renderer->out->status = renderer->work.status;
     }

@@ -1,5 +1,6 @@
 #include "server/api/dynamodb/keeper_host.h"
 
+#include "common/budget.h"
 #include "common/log.h"
 #include "proto/shards/slot.h"
 #include "proto/unpack.h"
@@ -21,6 +22,7 @@ struct kv_dynamo_keeper_host {
     enum { RESTS, SLEEPS, HAS_COMMAND, AWAITS_COMMIT } state;
     Kv__Request command; /* its parts belong to the task, which pauses until the reply */
     struct kv_node_report write;
+    size_t charged_bytes; /* for the write */
     uint64_t began_ms;
     uint64_t n_encrypted, n_failed_rounds;
     struct kv_dynamo_keeper keeper;
@@ -64,12 +66,27 @@ static void end(struct kv_net_call *call, enum kv_grpc_code code, const char *te
     ((struct kv_dynamo_keeper_host *)call)->state = RESTS;
 }
 
-/* A step has a bounded size, and the budget sees it as resident memory. */
+/* A step has a bounded size. It is never refused, because it may free memory. */
 static bool hold(struct kv_net_call *call, int64_t bytes)
 {
     (void)call;
-    (void)bytes;
+    kv_budget_charge(KV_BUDGET_REQUESTS, bytes);
     return true;
+}
+
+/* The write's arena has the command twice, and later its reply. */
+static void charge_write(struct kv_dynamo_keeper_host *host)
+{
+    const size_t bytes = host->write.arena.used_bytes;
+
+    kv_budget_charge(KV_BUDGET_REQUESTS, (int64_t)bytes - (int64_t)host->charged_bytes);
+    host->charged_bytes = bytes;
+}
+
+static void free_write(struct kv_dynamo_keeper_host *host)
+{
+    kv_arena_deinit(&host->write.arena);
+    charge_write(host);
 }
 
 /* ---------------------------------------------------------------- commands */
@@ -100,6 +117,7 @@ static void begin_write(struct kv_dynamo_keeper_host *host)
     host->state = AWAITS_COMMIT;
     host->write.reply = (struct kv_slice){0};
     (void)kv_node_report(server->node, &host->write, &host->command);
+    charge_write(host);
     kv_wakeup_send(&server->wake);
 }
 
@@ -110,12 +128,13 @@ static void end_write(struct kv_dynamo_keeper_host *host)
                            ? kv_proto_unpack_in(&write->arena, &kv__reply__descriptor, write->reply)
                            : NULL;
 
+    charge_write(host);
     if (reply) {
         take_reply(&host->call, reply);
     } else {
         fail_command(host, (struct kv_error){.status = KV_NO_MEMORY, .message = "out of memory"});
     }
-    kv_arena_deinit(&write->arena);
+    free_write(host);
 }
 
 /* False: the round waits, or has ended. */
@@ -168,7 +187,7 @@ void kv_dynamo_keeper_close(struct kv_server *server)
         kv_call_deinit(&host->call);
     }
     kv_dynamo_service_close(host->keeper.origin.service);
-    kv_arena_deinit(&host->write.arena);
+    free_write(host);
     free(host);
     core_of(server)->host = NULL;
 }

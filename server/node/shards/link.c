@@ -14,6 +14,12 @@ static void charge(struct kv_link_call *call, size_t bytes)
     call->charged_bytes = bytes;
 }
 
+/* libkv keeps a copy of the request for further tries, and makes another for the socket. */
+void kv_link_call_charge(struct kv_link_call *call)
+{
+    charge(call, sizeof *call + call->arena.used_bytes + 2 * call->request.size);
+}
+
 static void free_call(struct kv_node *node, struct kv_link_call *call)
 {
     charge(call, 0);
@@ -68,8 +74,7 @@ int kv_node_link_call(struct kv_node *node,
                                   .arg = arg};
     kv_arena_init_small(&call->arena, KV_DECODED_BYTES_MAX, CHUNK_BYTES);
     call->request = kv_proto_pack_in(&call->arena, &request->base);
-    /* libkv keeps a copy for further tries, and makes another for the socket. */
-    charge(call, sizeof *call + 3 * call->request.size);
+    kv_link_call_charge(call);
     status =
         call->request.data ? node->options.ops->link_call(node->options.arg, call) : KV_NO_MEMORY;
     if (status != 0) {

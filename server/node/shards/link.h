@@ -43,6 +43,8 @@ struct kv_link_call {
     void *arg;
 };
 
+/* Charges the call to the budget again, after its arena has grown. */
+void kv_link_call_charge(struct kv_link_call *call);
 /* Takes a call back, with its answer. All are returned before kv_node_close(). */
 void kv_node_link_return(struct kv_node *node, struct kv_link_call *call);
 

@@ -238,6 +238,7 @@ static void join_queue(struct kv_dynamo_turns *turns, struct kv_dynamo_task *tas
             kv_dynamo_fail_memory(&task->work);
             return;
         }
+        kv_budget_charge(KV_BUDGET_REQUESTS, sizeof *queue);
         *queue = (struct kv_dynamo_queue){.hash = task->turn.hash, .window = WINDOW_FIRST};
         kv_dlist_append(chain_of(turns, queue->hash), &queue->link);
     }
@@ -363,6 +364,7 @@ void kv_dynamo_end_turn(struct kv_dynamo_task *task, enum kv_dynamo_outcome outc
         kv_dlist_remove(chain_of(turns, queue->hash), &queue->link);
         (void)keep_prediction(queue, (struct kv_slice){0});
         free(queue);
+        kv_budget_charge(KV_BUDGET_REQUESTS, -(int64_t)sizeof *queue);
     }
     unlock(task->service);
     task->turn = (struct kv_dynamo_turn){0};
