@@ -254,12 +254,13 @@ bool kv_lease_keys_next(const struct kv_store *store,
                         struct kv_slice after,
                         struct kv_slice *ret_key)
 {
+    const size_t mark = kv_copies_mark(store->lease_keys.copies);
     const struct kv_record *record = first_of(&store->lease_keys, (uint64_t)lease_id, after);
 
     if (!record) {
         return false;
     }
-    *ret_key = name_of(record, 1);
+    *ret_key = kv_copies_keep_part(store->lease_keys.copies, mark, name_of(record, 1));
     return true;
 }
 

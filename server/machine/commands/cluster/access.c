@@ -155,6 +155,7 @@ static bool writes_all_keys(const struct kv_machine *machine,
                             uint64_t *looks)
 {
     const int64_t id = kv_machine_lease_id(lease);
+    struct kv_copies *copies = machine->store.lease_keys.copies;
     struct kv_slice key = kv_slice_of(NULL, 0);
     uint64_t n;
 
@@ -166,7 +167,9 @@ static bool writes_all_keys(const struct kv_machine *machine,
         *looks > KV_WORK_ELEMENTS_DEFAULT) {
         return false;
     }
-    while (kv_lease_keys_next(&machine->store, id, key, &key)) {
+    for (const size_t mark = kv_copies_mark(copies);
+         kv_lease_keys_next(&machine->store, id, key, &key);) {
+        key = kv_copies_keep_part(copies, mark, key);
         ++*looks;
         kv_fiber_step();
         if (!kv_spans_have(&rights->write_keys, key)) {

@@ -295,6 +295,7 @@ collect_keys(struct kv_machine *machine, const Kv__LeaseInfo *command, struct kv
     struct kv_slice after = kv_slice_of_proto(command->cursor);
     const struct kv_spans *readable = kv_caller_readable(&machine->caller);
     uint64_t room = kv_reply_room(machine);
+    size_t mark = kv_copies_mark(&machine->store.copies);
     struct kv_slice key;
     size_t capacity = 0;
     int status = 0;
@@ -304,7 +305,7 @@ collect_keys(struct kv_machine *machine, const Kv__LeaseInfo *command, struct kv
 
         if (readable && !kv_spans_have(readable, key)) {
             result->hidden = true;
-            after = key;
+            after = kv_copies_keep_part(&machine->store.copies, mark, key);
             status = kv_machine_work(machine, 1, answer);
             continue;
         }
@@ -317,6 +318,7 @@ collect_keys(struct kv_machine *machine, const Kv__LeaseInfo *command, struct kv
         result->keys[result->n_keys++] = kv_proto_of_slice(key);
         room -= cost;
         after = key;
+        mark = kv_copies_mark(&machine->store.copies);
         status = kv_machine_work(machine, 1, answer);
     }
     return status;
