@@ -148,6 +148,8 @@ static void ask_for_keys(struct kv_memcached_step *step, struct kv_slice keys, u
         request->txn->then = operations;
         request->txn->n_then = n;
         request->txn->each_alone = true;
+        /* One error answers all keys, so a limit must leave all of them untouched. */
+        request->txn->reply_limit = call->kind == KV_MEMCACHED_TOUCH ? KV_REPLY_BYTES_DEFAULT : 0;
     }
     kv_memcached_ask(step, request, render_get);
     step->reader->line_bytes = call->is_partial ? (size_t)(step->rest.data - keys.data) : 0;
