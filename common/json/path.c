@@ -217,7 +217,7 @@ static bool take_filter(struct parser *parser, struct kv_json_test **link)
     bool follows_or = false;
 
     if (++parser->depth > KV_JSON_FILTER_DEPTH_MAX) {
-        return refuse(parser, "more than 32 levels of filters and parentheses");
+        return refuse(parser, KV_JSON_DEEP_FILTER_ERROR);
     }
     do {
         struct kv_json_test *test = *link = make(parser, TEST_BYTES);

@@ -5,6 +5,9 @@
 
 #include "common/json/document.h"
 
+/* The one syntax error that is a limit which Redis lacks. */
+#define KV_JSON_DEEP_FILTER_ERROR "more than 32 levels of filters and parentheses"
+
 struct kv_json_match {
     uint32_t item, value; /* they differ for a member */
     uint32_t depth;       /* the arrays and objects around it */

@@ -1,6 +1,7 @@
 /* What a command answers with: memory, limits of a reply, and records as the protocol has them. */
 #include "common/assert.h"
 #include "common/inline.h"
+#include "common/json/path.h"
 #include "common/math/min_max.h"
 #include "common/text/number.h"
 #include "proto/bytes.h"
@@ -299,6 +300,8 @@ bool kv_answer_meets_limit(const struct kv_answer *answer, int status)
         return strcmp(hint->limit, "value-limit") != 0 || hint->limit_value != KV_STRING_BYTES_MAX;
     case KV_OUT_OF_BOUNDS:
         return strcmp(hint->limit, "ttl-max") == 0;
+    case KV_INVALID:
+        return strcmp(hint->json_error, KV_JSON_DEEP_FILTER_ERROR) == 0;
     default:
         return status == KV_NO_SPACE || status == KV_QUOTA || status == KV_BUSY;
     }

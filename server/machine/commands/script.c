@@ -328,11 +328,17 @@ static int check_limits(const struct script *script, const struct kv_answer *cal
                         call->refusal.error.message);
 }
 
+static bool forbids_writes(const struct script *script)
+{
+    return script->met.error.status != 0 && script->met.error.status != KV_NO_SPACE;
+}
+
 /* A script may handle the refusal of a call, but must then change nothing: its writes may rely on
- * that call, as a DEL relies on the LRANGE before it. */
+ * that call, as a DEL relies on the LRANGE before it. In a full store it may go on to make room, as
+ * in Redis. */
 static int check_met(const struct script *script)
 {
-    if (script->met.error.status == 0 || !script->has_written) {
+    if (!script->has_written || !forbids_writes(script)) {
         return 0;
     }
     script->answer->refusal = script->met;
@@ -341,7 +347,7 @@ static int check_met(const struct script *script)
 
 static int meet_limit(struct script *script, int status, const struct kv_refusal *refusal)
 {
-    if (script->met.error.status == 0) {
+    if (!forbids_writes(script)) {
         /* The other fields of a hint borrow from the call. */
         script->met.hint.limit = refusal->hint.limit;
         script->met.hint.limit_value = refusal->hint.limit_value;
@@ -361,7 +367,7 @@ static int refused(void *arg, struct kv_slice error)
     return meet_limit(arg, KV_TOO_LARGE, &refusal);
 }
 
-/* Redis has a full store too, and a slot that moves. So these stay errors for the script. */
+/* BUSY is for a slot that moves, which Redis has too. */
 static int check_call(struct script *script, const Kv__Request *request, struct kv_answer *call)
 {
     const int status = -(int)call->reply.code;
@@ -377,8 +383,8 @@ static int check_call(struct script *script, const Kv__Request *request, struct 
         request->command_case == KV__REQUEST__COMMAND_LIMITER_ACQUIRE) {
         return meet_limit(script, KV_TOO_LARGE, &call->refusal);
     }
-    if (status != KV_NO_SPACE && status != KV_BUSY && kv_answer_meets_limit(call, status)) {
-        return meet_limit(script, status, &call->refusal);
+    if (status != KV_BUSY && kv_answer_meets_limit(call, status)) {
+        return meet_limit(script, status == KV_INVALID ? KV_TOO_LARGE : status, &call->refusal);
     }
     return check_met(script);
 }
