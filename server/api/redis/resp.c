@@ -270,6 +270,9 @@ static KV_INLINE int run(struct resp_conn *resp,
     if (to->size > before) {
         kv_redis_tally_add(resp->tally, call, kv_slice_of(to->data + before, to->size - before), 0);
     }
+    if (rest->size > 0) {
+        kv_resp_spare(resp, call);
+    }
     kv_resp_conclude(resp, call, words);
     if (call->is_silent) {
         to->size = before;
@@ -351,6 +354,10 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
     kv_resp_note_usage(resp);
     kv_resp_find_user(resp);
     status = go_on(resp);
+    if (in.size == 0 && resp->spared.n > 0 && !kv_pipeline_has_queued(conn) && !resp->paused.call &&
+        !resp->client.in_multi) {
+        resp->spared.n = 0;
+    }
     if (status == 0 && may_take(resp) && !conn->yields && !resp->dialog.call &&
         !(resp->client.users.are_loading && in.size > 0 && kv_pipeline_waits_for_users(conn))) {
         struct kv_net_batch *batch = kv_net_thread_batch(conn->thread);

@@ -186,6 +186,11 @@ conclude(struct kv_conn *conn, struct kv_pipeline_command *command, struct kv_sl
         }
         kv_redis_learn(&resp->client, call);
     }
+    if ((call->meets_limit || call->n_parts > 0) &&
+        (kv_pipeline_has_queued(conn) || conn->in_start < conn->in.size || resp->paused.call ||
+         resp->client.in_multi)) {
+        kv_resp_spare(resp, call);
+    }
     if (command->piece_bytes > 0) {
         kv_redis_tally_add_done(
             resp->tally, call, command->piece_bytes, conn->thread->now_ns - request->arrived_ns);
@@ -207,6 +212,9 @@ static bool must_wait(struct kv_conn *conn, const struct kv_pipeline_command *co
 {
     struct resp_conn *resp = (struct resp_conn *)conn;
 
+    if (resp->spared.n > 0) {
+        kv_resp_check_spared(resp, command->request.owner);
+    }
     return resp->n_changes > 0 || kv_resp_pause_holds(conn, command) ||
            (resp->sync && kv_resp_sync_waits(resp));
 }

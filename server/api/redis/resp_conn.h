@@ -80,6 +80,14 @@ struct resp_mail {
     struct resp_conn *next;
 };
 
+enum { KV_RESP_SPARED_MAX = 32 }; /* each key of a write is compared with all */
+
+/* The keys that resp_spared.c protects. With n above the maximum it protects all keys. */
+struct resp_spared {
+    uint32_t n;
+    uint32_t hashes[KV_RESP_SPARED_MAX];
+};
+
 struct resp_conn {
     struct kv_conn conn;         /* first */
     struct kv_pipeline pipeline; /* second */
@@ -112,6 +120,7 @@ struct resp_conn {
     /* Of the pop that waits: the directory by which the user may do it; 0: by none. */
     uint64_t pop_permitted_by;
     bool is_pop_revoked;
+    struct resp_spared spared;
 };
 
 /* --- resp.c --- */
@@ -122,6 +131,14 @@ void kv_resp_pause(struct resp_conn *resp, const struct resp_paused *paused);
 extern const struct kv_pipeline_ops kv_resp_pipeline_ops;
 /* Returns the command for a call with a request, in the call's batch. NULL: no memory. */
 struct kv_pipeline_command *kv_resp_command(struct kv_net_batch *batch, struct kv_redis_call *call);
+
+/* --- resp_spared.c --- */
+/* Tells whether a limit has kept data out of the reply to a read. Any thread. */
+bool kv_resp_withholds(const Kv__Request *request, const Kv__Reply *reply);
+/* Spares the keys that a call reads, if it or a command of its MULTI has met a limit. */
+void kv_resp_spare(struct resp_conn *resp, const struct kv_redis_call *call);
+/* Makes the verdict on the checked command a refusal if that would remove data of a spared key. */
+void kv_resp_check_spared(struct resp_conn *resp, const struct kv_redis_call *call);
 
 /* --- resp_client_pause.c --- */
 /* Tells whether a CLIENT PAUSE of either mode is in progress. */

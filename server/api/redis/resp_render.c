@@ -19,7 +19,7 @@ int kv_resp_render(const struct kv_net_request *request,
                    size_t size,
                    struct kv_buf *to)
 {
-    const struct kv_redis_call *call = request->owner;
+    struct kv_redis_call *call = request->owner;
     struct kv_redis_out out = {.to = to, .pieces = request->op.pieces};
     Kv__Reply doubt;
 
@@ -27,6 +27,9 @@ int kv_resp_render(const struct kv_net_request *request,
     reply = kv_pipeline_certain_reply(&request->op, reply, &doubt);
     if (call->step) {
         return pack(reply, to);
+    }
+    if (reply->result_case != KV__REPLY__RESULT_GET && request->op.cls != KV_COMMAND_WRITE) {
+        call->meets_limit = kv_resp_withholds(call->request, reply);
     }
     out.protocol = call->protocol;
     kv_redis_render(call, reply, &out);
