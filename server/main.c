@@ -15,6 +15,7 @@
 #include "server/memory.h"
 #include "server/net/server.h"
 #include "server/net/usage/usage_report.h"
+#include "server/net/usage/work.h"
 #include "server/node/node.h"
 #include "server/notify.h"
 #include "server/offline/deaths.h"
@@ -324,6 +325,16 @@ static void on_usage(void *arg, Kv__UsageReportResult *usage)
     kv_usage_fill_report(((struct app *)arg)->server, usage);
 }
 
+static void on_worked(void *arg, uint64_t identity, uint64_t work, uint64_t age_ms)
+{
+    const struct kv_usage_work done = {identity, work, age_ms, (uint64_t)kv_process_unix_ms(NULL)};
+    struct kv_server *server = ((struct app *)arg)->server;
+
+    if (server) {
+        kv_usage_book_work(server, &done);
+    }
+}
+
 static void on_vitals(void *arg, uint64_t from_id, const struct Kv__Vitals *report, uint64_t now_ms)
 {
     kv_vitals_receive(&((struct app *)arg)->vitals, from_id, report, now_ms);
@@ -353,6 +364,7 @@ static const struct kv_node_ops node_ops = {
     .time_ms = kv_process_unix_ms,
     .clients = on_status,
     .usage = on_usage,
+    .worked = on_worked,
     .vitals = on_vitals,
     .question = on_question,
     .link_call = on_link_call,

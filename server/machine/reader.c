@@ -1,6 +1,7 @@
 #include "server/machine/reader.h"
 
 #include "common/assert.h"
+#include "server/machine/commands/cluster/access.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/script/engine.h"
 #include "server/machine/store/shards/shards.h"
@@ -17,6 +18,7 @@ struct kv_machine_reader {
     struct kv_tree_pin leases; /* for their deadlines: a read may ask for a ttl */
     struct kv_tree_pin subscribers;
     struct kv_shards shards;
+    uint64_t work; /* of a user with a rate; the core reports it when the reader is closed */
     struct kv_string string; /* that is open */
     size_t string_offset;    /* of its next byte */
 };
@@ -64,6 +66,13 @@ static struct kv_machine_history view_of(const struct kv_machine_history *histor
                                        .n_events = history->n_events,
                                        .oldest_revision = history->oldest_revision,
                                        .base_revision = history->base_revision};
+}
+
+static void keep_work(void *arg, uint64_t identity, uint64_t work, bool is_write)
+{
+    (void)identity;
+    (void)is_write;
+    ((struct kv_machine_reader *)arg)->work += work;
 }
 
 int kv_machine_reader_open(struct kv_machine *machine,
@@ -114,6 +123,7 @@ int kv_machine_reader_open(struct kv_machine *machine,
     }
     kv_arena_init(&reader->machine.store.arena, KV_REPLY_MEMORY_BYTES_MAX);
     kv_caller_open(machine, identity, &reader->machine.caller);
+    kv_machine_on_work(&reader->machine, keep_work, reader);
     *ret_reader = reader;
     return 0;
 }
@@ -198,6 +208,10 @@ void kv_machine_reader_close(struct kv_machine *machine, struct kv_machine_reade
     kv_shard_table_release(reader->shards.table);
     kv_script_engine_close(machine->readers_engine);
     machine->readers_engine = reader->machine.engine;
+    if (reader->work > 0 && machine->on_work) {
+        machine->on_work(
+            machine->on_work_arg, reader->machine.caller.identity, reader->work, false);
+    }
     kv_caller_close(&reader->machine.caller);
     kv_arena_deinit(&reader->machine.store.arena);
     kv_copies_deinit(&reader->machine.store.copies);

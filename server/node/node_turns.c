@@ -6,11 +6,12 @@
 #include "common/inline.h"
 #include "common/log.h"
 #include "server/node/node_internal.h"
+#include "server/node/work/work.h"
 
 #include <inttypes.h>
 #include <string.h>
 
-enum { SMALL_TOGETHER = 16, SMALL_BYTES = 4096, LOG_INTERVAL_MS = 1000 };
+enum { SMALL_TOGETHER = 16, LOG_INTERVAL_MS = 1000 };
 
 /* 2 ms is what no operation is meant to exceed. */
 const uint64_t kv_turn_bounds_ns[KV_TURN_BUCKETS] = {
@@ -26,37 +27,6 @@ const uint64_t kv_turn_bounds_ns[KV_TURN_BUCKETS] = {
     100000000,
     1000000000,
 };
-
-/* They touch one key or element, and so many bytes. */
-static bool is_small(const Kv__Request *request, size_t size)
-{
-    switch (request->command_case) {
-    case KV__REQUEST__COMMAND_GET:
-    case KV__REQUEST__COMMAND_PUT:
-    case KV__REQUEST__COMMAND_EXISTS:
-    case KV__REQUEST__COMMAND_TTL:
-    case KV__REQUEST__COMMAND_COUNTER_ADD:
-    case KV__REQUEST__COMMAND_HASH_SET:
-    case KV__REQUEST__COMMAND_HASH_GET:
-    case KV__REQUEST__COMMAND_LIST_PUSH:
-    case KV__REQUEST__COMMAND_SET_ADD:
-    case KV__REQUEST__COMMAND_ZSET_ADD:
-    case KV__REQUEST__COMMAND_STREAM_ADD:
-    case KV__REQUEST__COMMAND_GROUP_ACK:
-    case KV__REQUEST__COMMAND_LIMITER_ACQUIRE:
-        return size <= SMALL_BYTES;
-    case KV__REQUEST__COMMAND_GROUP_READ:
-        return request->group_read->limit == 1 && request->group_read->n_keys == 1;
-    case KV__REQUEST__COMMAND_LIST_POP:
-        return request->list_pop->count <= 1;
-    case KV__REQUEST__COMMAND_SET_POP:
-        return request->set_pop->count <= 1;
-    case KV__REQUEST__COMMAND_ZSET_POP:
-        return request->zset_pop->count <= 1;
-    default:
-        return false;
-    }
-}
 
 static const char *name_of(unsigned command)
 {
@@ -82,7 +52,7 @@ void kv_node_spent(struct kv_node *node, const char *cause)
 
 KV_INLINE void kv_node_begin_command(struct kv_node *node, const Kv__Request *request, size_t size)
 {
-    const bool small = is_small(request, size);
+    const bool small = kv_work_is_small(request, size);
 
     if (!small) {
         kv_node_spent(node, "other");

@@ -15,9 +15,11 @@ void kv_memcached_conn_refresh(struct memcached_conn *client)
     const struct kv_node_status *status = kv_net_thread_status(client->conn.thread);
     const struct kv_machine_settings *settings = &status->settings;
     struct kv_memcached_host *host = &client->host;
+    const struct kv_directory_user *user = kv_login_of(&client->conn)->user;
 
     host->value_bytes = settings->value_bytes;
-    host->work_elements = settings->work_elements;
+    host->work_elements = user && user->work != 0 ? kv_min_u64(user->work, settings->work_elements)
+                                                  : settings->work_elements;
     host->ttl_max_ms = kv_min_u64(settings->ttl_max_ms, KV_MEMCACHED_TTL_MAX_MS);
     host->unix_ms = settings->epoch_ms ? settings->epoch_ms + (uint64_t)status->cluster_time_ms : 0;
     host->can_protect = status->machine_version >= KV_PROTECT_VERSION;

@@ -119,11 +119,15 @@ static struct kv_directory_user *new_entry(const struct kv_user *user,
     entry->bytes_per_s = record->limits->bytes_per_s;
     entry->leases = record->limits->leases;
     entry->watches = record->limits->watches;
+    entry->work = record->limits->work;
+    entry->work_per_s = record->limits->work_per_s;
     entry->state = kv_user_state_hold(former ? former->state : allocate(1, sizeof *entry->state));
     entry->state->usage.bytes_per_s = entry->bytes_per_s;
     if (former) {
         note_rate(&entry->state->usage.requests, former->requests_per_s, entry->requests_per_s);
         note_rate(&entry->state->usage.bytes, former->bytes_per_s, entry->bytes_per_s);
+        note_rate(&entry->state->usage.work, former->work_per_s, entry->work_per_s);
+        note_rate(&entry->state->usage.late_work, former->work_per_s, entry->work_per_s);
     }
     entry->record_hash = user->stored.hash;
     entry->name_hash = hash_name(kv_slice_str(record->name));

@@ -26,7 +26,7 @@ struct kv_directory_user {
     bool operates;   /* by a role; also root */
     bool is_audited; /* by a role */
     /* UserLimits of kv.proto; 0: no limit. */
-    uint64_t requests_per_s, bytes_per_s, leases, watches;
+    uint64_t requests_per_s, bytes_per_s, leases, watches, work, work_per_s;
     struct kv_user_state *state;
     /* The rest belongs to directory.c. */
     atomic_size_t references;

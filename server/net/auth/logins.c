@@ -62,6 +62,11 @@ void kv_logins_close(struct kv_logins *logins)
     free(logins);
 }
 
+const struct kv_directory *kv_logins_directory(const struct kv_logins *logins)
+{
+    return logins->directory;
+}
+
 const struct kv_directory *kv_logins_publish(struct kv_logins *logins,
                                              const struct kv_machine *machine)
 {

@@ -19,6 +19,8 @@ void kv_logins_close(struct kv_logins *logins);
  * until the next call. */
 const struct kv_directory *kv_logins_publish(struct kv_logins *logins,
                                              const struct kv_machine *machine);
+/* On the core: returns the directory that was published last, borrowed likewise. */
+const struct kv_directory *kv_logins_directory(const struct kv_logins *logins);
 /* On the core: sets whether the next calls of kv_logins_publish() give a closed directory. */
 void kv_logins_set_closed(struct kv_logins *logins, bool is_closed);
 /* Replaces *directory, which is owned or NULL, if there is a newer one. */

@@ -1,6 +1,7 @@
 #include "server/net/usage/rates.h"
 
 #include "common/limits.h"
+#include "common/math/min_max.h"
 
 #include <stdbool.h>
 
@@ -24,10 +25,9 @@ static uint64_t wait_ns(uint64_t full_ns, uint64_t cost, uint64_t now_ns)
 }
 
 /* Returns 0, or the wait of a claim that is not forced. */
-static uint64_t take_one(const struct kv_claim *claim, uint64_t now_ns, bool is_forced)
+static uint64_t take_one(struct kv_bucket *bucket, uint64_t cost, uint64_t now_ns, bool is_forced)
 {
-    _Atomic uint64_t *time = &claim->bucket->full_ns;
-    const uint64_t cost = cost_ns(claim);
+    _Atomic uint64_t *time = &bucket->full_ns;
     uint64_t full_ns = atomic_load_explicit(time, memory_order_relaxed);
     uint64_t next_ns;
 
@@ -76,7 +76,7 @@ kv_rates_take(const struct kv_claim *claims, size_t n, uint64_t now_ns, size_t *
         }
     }
     for (size_t i = 0; i < n && longest_ns == 0; i++) {
-        longest_ns = take_one(&claims[i], now_ns, false);
+        longest_ns = take_one(claims[i].bucket, cost_ns(&claims[i]), now_ns, false);
         if (longest_ns > 0) {
             /* Another thread was faster. */
             *ret_slowest = i;
@@ -90,5 +90,17 @@ kv_rates_take(const struct kv_claim *claims, size_t n, uint64_t now_ns, size_t *
 
 void kv_rates_book(const struct kv_claim *claim, uint64_t now_ns)
 {
-    (void)take_one(claim, now_ns, true);
+    (void)take_one(claim->bucket, cost_ns(claim), now_ns, true);
+}
+
+void kv_rates_book_late(const struct kv_late_claim *late, uint64_t now_ns)
+{
+    const uint64_t cost = cost_ns(&late->claim);
+    uint64_t paid_ns;
+
+    (void)take_one(late->past, cost, late->used_ns, true);
+    paid_ns = atomic_load_explicit(&late->past->full_ns, memory_order_relaxed);
+    if (paid_ns > late->unix_ns) {
+        (void)take_one(late->claim.bucket, kv_min_u64(cost, paid_ns - late->unix_ns), now_ns, true);
+    }
 }

@@ -27,6 +27,14 @@ uint64_t
 kv_rates_take(const struct kv_claim *claims, size_t n, uint64_t now_ns, size_t *ret_slowest);
 /* Takes the permits even if the bucket lacks them. */
 void kv_rates_book(const struct kv_claim *claim, uint64_t now_ns);
+/* Books permits that were used at the Unix time used_ns. `past` follows such late claims on that
+ * clock, and the claim's bucket gets only what the rate has not paid for by unix_ns. One thread. */
+struct kv_late_claim {
+    struct kv_claim claim;
+    struct kv_bucket *past;
+    uint64_t used_ns, unix_ns;
+};
+void kv_rates_book_late(const struct kv_late_claim *late, uint64_t now_ns);
 
 /* Forgets the debt, which is a time and so belongs to one rate. */
 static inline void kv_bucket_fill(struct kv_bucket *bucket)

@@ -1,6 +1,7 @@
 /* A request from its admission to its last answer: what it holds, its bytes and its lines. */
 #include "common/inline.h"
 #include "server/net/net_internal.h"
+#include "server/net/usage/work.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -210,6 +211,11 @@ KV_INLINE void kv_usage_begin(struct kv_net_request *request)
     if (login->user->bytes_per_s != 0) {
         usage->is_free = kv_usage_is_free(conn, request->op.request);
     }
+    if (login->user->work_per_s != 0 &&
+        kv_usage_is_unmeasured(conn, request->op.request, request->op.bytes.size)) {
+        usage->is_unmeasured = true;
+        atomic_fetch_add_explicit(&lane->state->usage.n_unmeasured, 1, memory_order_relaxed);
+    }
     if (request->is_subscription) {
         lane->used[KV_HOLDS_WATCHES]++;
     } else {
@@ -240,6 +246,14 @@ void kv_usage_note_packed(struct kv_net_request *request, struct kv_slice reply)
     }
 }
 
+static void end_unmeasured(struct kv_request_usage *usage)
+{
+    if (usage->is_unmeasured) {
+        usage->is_unmeasured = false;
+        atomic_fetch_sub_explicit(&usage->lane->state->usage.n_unmeasured, 1, memory_order_relaxed);
+    }
+}
+
 static void book(const struct kv_net_answer *answer)
 {
     const struct kv_net_request *request = answer->request;
@@ -264,6 +278,7 @@ void kv_usage_answer(const struct kv_net_answer *answer)
     usage->has_answered = true;
     if (usage->lane) {
         book(answer);
+        end_unmeasured(usage);
     }
     if (is_refusal && usage->is_tentative) {
         return;
@@ -282,6 +297,7 @@ void kv_usage_end(struct kv_net_request *request)
 {
     struct kv_lane *lane = request->usage.lane;
 
+    end_unmeasured(&request->usage);
     if (request->usage.reason) {
         free(request->usage.reason);
     }

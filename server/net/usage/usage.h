@@ -25,10 +25,11 @@ struct kv_request_usage {
     bool is_followed;     /* false: its answers need no work */
     bool is_administrator;
     bool is_audited;
-    bool is_free;      /* its answers take no permits */
-    bool is_tentative; /* set by the protocol: after a refusal it sends the parts one by one */
-    bool has_answered; /* a stream: the first item has come */
-    bool is_cancelled; /* the core sets it with a final answer that a cancel has caused */
+    bool is_free;       /* its answers take no permits */
+    bool is_unmeasured; /* it counts in the user's n_unmeasured */
+    bool is_tentative;  /* set by the protocol: after a refusal it sends the parts one by one */
+    bool has_answered;  /* a stream: the first item has come */
+    bool is_cancelled;  /* the core sets it with a final answer that a cancel has caused */
 };
 
 /* The part of struct kv_conn that belongs to usage*.c. */
@@ -56,7 +57,7 @@ struct kv_thread_usage {
     _Atomic uint64_t logins[KV_LOGIN_RESULTS];
     _Atomic uint64_t refusals[KV_REFUSALS];
     struct kv_prefix_tally tally;
-    struct kv_claim claims[KV_QUOTAS_MAX + 2];
+    struct kv_claim claims[KV_QUOTAS_MAX + 3];
 };
 
 /* --- usage_admit.c: before a request goes to the core --- */

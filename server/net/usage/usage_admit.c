@@ -2,6 +2,7 @@
 #include "common/math/min_max.h"
 #include "server/machine/commands/command.h"
 #include "server/net/net_internal.h"
+#include "server/net/usage/work.h"
 
 #include <inttypes.h>
 
@@ -13,7 +14,17 @@ _Static_assert(SHARE_OF(KV_NODE_REQUEST_BYTES_MAX, false) > 2 * KV_REQUEST_BYTES
 
 /* Why a request has to wait. */
 struct verdict {
-    enum { ADMITTED, BY_MEMORY, BY_SHARE, BY_SHARE_BYTES, BY_REQUESTS, BY_BYTES, BY_PREFIX } cause;
+    enum {
+        ADMITTED,
+        BY_MEMORY,
+        BY_SHARE,
+        BY_SHARE_BYTES,
+        BY_UNMEASURED,
+        BY_REQUESTS,
+        BY_BYTES,
+        BY_WORK,
+        BY_PREFIX
+    } cause;
     uint64_t wait_ms;
     uint64_t limit;
     const struct kv_directory_quota *quota; /* BY_PREFIX */
@@ -50,12 +61,16 @@ bool kv_usage_is_free(struct kv_conn *conn, const Kv__Request *request)
            conn->thread->login.directory->mode != KV__AUTH_MODE__AUTH_ON;
 }
 
+static bool has_rates(const struct kv_directory_user *user)
+{
+    return user && (user->requests_per_s | user->bytes_per_s | user->work_per_s) != 0;
+}
+
 bool kv_usage_has_rates(struct kv_conn *conn)
 {
     const struct kv_directory_user *user = kv_login_of(conn)->user;
 
-    return conn->thread->login.directory->has_prefix_rates ||
-           (user && (user->requests_per_s != 0 || user->bytes_per_s != 0));
+    return conn->thread->login.directory->has_prefix_rates || has_rates(user);
 }
 
 bool kv_usage_needs_alone(struct kv_conn *conn, const Kv__Request *request)
@@ -64,7 +79,7 @@ bool kv_usage_needs_alone(struct kv_conn *conn, const Kv__Request *request)
     const struct kv_directory_user *user = kv_login_of(conn)->user;
     struct kv_prefix_tally *tally = &conn->thread->usage.tally;
 
-    if (user && (user->requests_per_s != 0 || user->bytes_per_s != 0 || user->is_audited)) {
+    if (has_rates(user) || (user && user->is_audited)) {
         return true;
     }
     if (!directory->has_prefix_rates) {
@@ -115,8 +130,7 @@ static size_t gather_claims(const struct asking *asking, struct kv_thread_usage 
     const struct kv_directory_user *user = asking->user;
     size_t n = 0;
 
-    if (user && (user->requests_per_s != 0 || user->bytes_per_s != 0) &&
-        !kv_usage_is_free(asking->conn, asking->decoded->request)) {
+    if (has_rates(user) && !kv_usage_is_free(asking->conn, asking->decoded->request)) {
         struct kv_usage_state *state = &user->state->usage;
 
         usage->claims[n] =
@@ -124,6 +138,9 @@ static size_t gather_claims(const struct asking *asking, struct kv_thread_usage 
         n += user->requests_per_s != 0;
         usage->claims[n] = (struct kv_claim){&state->bytes, user->bytes_per_s, asking->bytes};
         n += user->bytes_per_s != 0;
+        /* The core books the work afterwards, so the request only waits for a debt. */
+        usage->claims[n] = (struct kv_claim){&state->work, user->work_per_s, 0};
+        n += user->work_per_s != 0;
     }
     for (size_t i = 0; i < usage->tally.n; i++) {
         const size_t place = usage->tally.places[i];
@@ -146,6 +163,9 @@ verdict_of(const struct asking *asking, const struct kv_claim *claim, uint64_t w
 
     if (asking->user && claim->bucket == &asking->user->state->usage.bytes) {
         verdict.cause = BY_BYTES;
+    }
+    if (asking->user && claim->bucket == &asking->user->state->usage.work) {
+        verdict.cause = BY_WORK;
     }
     for (size_t i = 0; i < thread->usage.tally.n; i++) {
         const struct kv_directory_quota *quota =
@@ -230,6 +250,12 @@ judge(struct kv_conn *conn, const struct kv_decoded_request *decoded, size_t byt
          !reserve(&asking, KV_HOLDS_BYTES, bytes, KV_NODE_REQUEST_BYTES_MAX, &verdict))) {
         return verdict;
     }
+    if (asking.user && asking.user->work_per_s != 0 && !may_owe &&
+        kv_usage_has_most_unmeasured(asking.user) &&
+        kv_usage_is_unmeasured(conn, decoded->request, bytes)) {
+        return (struct verdict){.cause = BY_UNMEASURED,
+                                .limit = kv_usage_unmeasured_max(asking.user)};
+    }
     thread->usage.tally.n = 0;
     if (thread->login.directory->n_quotas > 0) {
         kv_prefixes_tally(
@@ -255,8 +281,8 @@ admit_quickly(struct kv_conn *conn, const struct kv_decoded_request *decoded, si
     const struct kv_directory_user *user = kv_login_of(conn)->user;
     struct kv_lane *lane = conn->usage.lane;
 
-    if (!user || !lane || lane->state != user->state || user->requests_per_s != 0 ||
-        user->bytes_per_s != 0 || conn->thread->login.directory->n_quotas > 0 ||
+    if (!user || !lane || lane->state != user->state || has_rates(user) ||
+        conn->thread->login.directory->n_quotas > 0 ||
         decoded->request->command_case == KV__REQUEST__COMMAND_TXN ||
         decoded->cls == KV_COMMAND_SUBSCRIBE || !kv_lane_has_room(lane, KV_HOLDS_REQUESTS, 1) ||
         !kv_lane_has_room(lane, KV_HOLDS_BYTES, bytes)) {
@@ -433,12 +459,16 @@ refuse_busy(struct kv_conn *conn, struct kv_decoded_request *decoded, const stru
     static const char *const limits[] = {[BY_MEMORY] = "",
                                          [BY_SHARE] = "user-waiting-requests",
                                          [BY_SHARE_BYTES] = "user-waiting-bytes",
+                                         [BY_UNMEASURED] = "user-waiting-work",
+                                         [BY_WORK] = "user-work-per-s",
                                          [BY_REQUESTS] = "user-requests-per-s",
                                          [BY_BYTES] = "user-bytes-per-s",
                                          [BY_PREFIX] = "quota-requests-per-s"};
     const struct kv_directory_user *user = kv_login_of(conn)->user;
-    const char *unit =
-        verdict->cause == BY_BYTES || verdict->cause == BY_SHARE_BYTES ? "bytes" : "requests";
+    const char *unit = verdict->cause == BY_BYTES || verdict->cause == BY_SHARE_BYTES ? "bytes"
+                       : verdict->cause == BY_WORK                                    ? "elements"
+                       : verdict->cause == BY_UNMEASURED ? "requests of unknown work"
+                                                         : "requests";
     char prefix[KV_QUOTED_NAME_BYTES];
 
     decoded->limit = limits[verdict->cause];
@@ -469,8 +499,10 @@ refuse_busy(struct kv_conn *conn, struct kv_decoded_request *decoded, const stru
     return kv_error_set(
         &decoded->error,
         KV_BUSY,
-        verdict->cause == BY_BYTES
-            ? "user %s may send and get %" PRIu64 " %s a second on this node: wait %" PRIu64 " ms"
+        verdict->cause == BY_BYTES ? "user %s may send and get %" PRIu64
+                                     " %s a second on this node: wait %" PRIu64 " ms"
+        : verdict->cause == BY_WORK
+            ? "user %s may work on %" PRIu64 " %s a second on this node: wait %" PRIu64 " ms"
             : "user %s may send %" PRIu64 " %s a second to this node: wait %" PRIu64 " ms",
         user->name,
         verdict->limit,

@@ -39,7 +39,9 @@ struct kv_usage_state {
     _Atomic(struct kv_lane *) lanes[KV_NET_THREAD_HTTP + 1]; /* NULL until the thread needs it */
     _Atomic uint64_t bytes_per_s;                            /* for answers that come much later */
     _Atomic uint64_t held[KV_HOLDINGS];                      /* reserved by all lanes */
-    struct kv_bucket requests, bytes;
+    struct kv_bucket requests, bytes, work;
+    struct kv_bucket late_work;    /* on the Unix clock: kv_rates_book_late() */
+    _Atomic uint64_t n_unmeasured; /* waiting requests that may do much work (work.h) */
 };
 
 /* Returns the thread's lane, which the first call makes with a copy of the name. NULL: no memory.

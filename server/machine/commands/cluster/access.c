@@ -28,6 +28,14 @@ void kv_machine_on_trial(struct kv_machine *machine, kv_trial_fn fn, void *arg)
 
 /* ---------------------------------------------------------------- the caller */
 
+static void take_limits(struct kv_caller *caller, const struct kv_user *user)
+{
+    if (user) {
+        caller->work_max = user->record->limits->work;
+        caller->has_work_rate = user->record->limits->work_per_s != 0;
+    }
+}
+
 KV_INLINE void
 kv_caller_open(struct kv_machine *machine, uint64_t identity, struct kv_caller *ret_caller)
 {
@@ -42,9 +50,11 @@ kv_caller_open(struct kv_machine *machine, uint64_t identity, struct kv_caller *
         return;
     }
     if (identity == KV_IDENTITY_NOBODY && users->mode == KV__AUTH_MODE__AUTH_OFF) {
+        take_limits(ret_caller, users->nobody);
         return;
     }
     user = kv_users_identify(users, identity);
+    take_limits(ret_caller, user);
     if (user) {
         ret_caller->user_id = user->record->id;
         ret_caller->rights = kv_users_rights(users, user);

@@ -36,4 +36,8 @@ struct kv_trial_refusal {
 typedef void (*kv_trial_fn)(void *arg, const struct kv_trial_refusal *refusal);
 void kv_machine_on_trial(struct kv_machine *machine, kv_trial_fn fn, void *arg);
 
+/* Sets the function that gets the work of each command whose user has a rate of work. */
+typedef void (*kv_work_fn)(void *arg, uint64_t identity, uint64_t work, bool is_write);
+void kv_machine_on_work(struct kv_machine *machine, kv_work_fn fn, void *arg);
+
 #endif

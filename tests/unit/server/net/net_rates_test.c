@@ -138,6 +138,24 @@ static void *compete(void *arg)
     return arg;
 }
 
+static void test_a_replayed_log_leaves_only_the_debt_that_is_still_unpaid(void **state)
+{
+    const uint64_t unix_ns = 5 * START;
+
+    (void)state;
+    /* Each second of the last 100 has used half of the rate, or twice the rate. */
+    for (uint64_t permits = 500; permits <= 2000; permits *= 4) {
+        struct kv_bucket bucket = {0}, past = {0};
+        struct kv_late_claim late = {{&bucket, 1000, permits}, &past, .unix_ns = unix_ns};
+
+        for (late.used_ns = unix_ns - 100 * SECOND; late.used_ns < unix_ns;
+             late.used_ns += SECOND) {
+            kv_rates_book_late(&late, START);
+        }
+        assert_int_equal(take(&bucket, 1000, 0, START), permits == 500 ? 0 : 99 * SECOND);
+    }
+}
+
 static void test_threads_share_a_bucket(void **state)
 {
     pthread_t threads[4];
@@ -333,6 +351,7 @@ int main(void)
         cmocka_unit_test(test_buckets_agree_with_the_model),
         cmocka_unit_test(test_a_burst_is_one_second_at_odd_rates),
         cmocka_unit_test(test_a_debt_is_bounded),
+        cmocka_unit_test(test_a_replayed_log_leaves_only_the_debt_that_is_still_unpaid),
         cmocka_unit_test(test_threads_share_a_bucket),
         cmocka_unit_test(test_lanes_share_a_limit),
         cmocka_unit_test(test_an_operation_counts_once_for_each_prefix_that_it_overlaps),
