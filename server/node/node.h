@@ -150,6 +150,7 @@ struct kv_op {
     uint64_t forwarded_to;
     uint64_t rules_revision; /* of a stream: at which its rights and slots were checked */
     uint64_t credit;
+    struct kv_due_progress *due_progress; /* of a read that waits for due keys */
     struct kv_range_stream *stream;
     struct kv_subscription *subscription;
     struct kv_node_backup *backup;

@@ -674,6 +674,9 @@ void kv_node_serve_reads(struct kv_node *node);
 /* Answers a read whose index is applied, or that needs none: now, or when its client may have more.
  */
 void kv_node_serve_read(struct kv_node *node, struct kv_op *op);
+/* Checks a long read just before its view is taken. True: it meets due or flushed keys, and waits
+ * for the next entry. */
+bool kv_node_long_read_waits(struct kv_node *node, struct kv_op *op);
 /* Whether the answer of a read may be made now. */
 enum kv_reply_room kv_node_reply_room(struct kv_node *node, struct kv_op *op);
 void kv_node_serve_streams(struct kv_node *node);

@@ -527,7 +527,8 @@ void kv_node_long_reads_turn(struct kv_node *node)
         }
         if (op->long_read) {
             resume(node, op->long_read);
-        } else if ((!is_scan(op) || kv_node_may_scan(node, op)) && !start(node, op)) {
+        } else if (!kv_node_long_read_waits(node, op) &&
+                   (!is_scan(op) || kv_node_may_scan(node, op)) && !start(node, op)) {
             kv_node_fail(node, op, KV_BUSY, "no memory for a long read now");
         }
     }

@@ -195,6 +195,10 @@ KV_INLINE void kv_node_release(struct kv_node *node, struct kv_op *op)
         kv_node_long_read_left(op);
     }
     kv_node_move(node, op, KV_OP_NONE);
+    if (op->due_progress) {
+        free(op->due_progress);
+        op->due_progress = NULL;
+    }
     if (op->stream) {
         kv_budget_charge(KV_BUDGET_CONNECTIONS, -(int64_t)sizeof *op->stream);
         free(op->stream);

@@ -8,6 +8,7 @@
 #include "server/machine/prefetch.h"
 #include "server/machine/reader.h"
 #include "server/node/node_internal.h"
+#include "server/node/view.h"
 
 #include <stdlib.h>
 
@@ -157,12 +158,21 @@ static KV_INLINE bool may_answer(struct kv_node *node, struct kv_op *op)
     return true;
 }
 
-/* A read that meets a due key tries again after each entry. Its time stays the same, so keys that
- * become due later do not delay it. */
-static bool awaits_expiry(struct kv_node *node, struct kv_op *op)
+/* A scan has all keys, and takes its view with its first piece. */
+static bool scans_flushed_keys(const struct kv_node *node, const struct kv_op *op)
 {
+    return op->view && op->view->scan && !op->view->machine &&
+           kv_machine_is_flushing(node->machine);
+}
+
+/* A read that meets a due or flushed key tries again after each entry. Its time stays the same, so
+ * keys that become due later do not delay it. */
+static KV_INLINE bool awaits_backlog(struct kv_node *node, struct kv_op *op, bool is_trial)
+{
+    const struct kv_due_read read = {op->request, op->time_ms, is_trial, &op->due_progress};
+
     if (op->time_ms <= 0 || (op->cls != KV_COMMAND_READ && op->cls != KV_COMMAND_STREAM) ||
-        !kv_machine_meets_due(node->machine, op->request, op->time_ms)) {
+        !(kv_machine_read_waits(node->machine, &read) || scans_flushed_keys(node, op))) {
         return false;
     }
     op->index = kv_machine_applied_index(node->machine) + (node->applying.index == 0);
@@ -172,12 +182,23 @@ static bool awaits_expiry(struct kv_node *node, struct kv_op *op)
     return true;
 }
 
+bool kv_node_long_read_waits(struct kv_node *node, struct kv_op *op)
+{
+    if ((op->view && op->view->reader) || !awaits_backlog(node, op, false)) {
+        return false;
+    }
+    KV_REACHED("long-read-meets-backlog");
+    op->is_long = true;
+    return true;
+}
+
 KV_INLINE void kv_node_serve_read(struct kv_node *node, struct kv_op *op)
 {
     void *target[2] = {node, op};
     bool is_read;
 
-    if (!may_answer(node, op) || awaits_expiry(node, op)) {
+    if (!may_answer(node, op) ||
+        awaits_backlog(node, op, node->env.read_worker.ops && !op->is_long)) {
         return;
     }
     if (op->cls == KV_COMMAND_SUBSCRIBE) {

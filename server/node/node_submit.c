@@ -101,6 +101,7 @@ void kv_node_submit(struct kv_node *node, struct kv_op *op)
 {
     op->state = KV_OP_NONE;
     op->next = op->prev = NULL;
+    op->due_progress = NULL;
     op->stream = NULL;
     op->subscription = NULL;
     op->backup = NULL;

@@ -156,6 +156,7 @@ int kv_due_visit(struct kv_machine *machine,
 /* ---------------------------------------------------------------- reads */
 
 struct kv_due_progress {
+    int64_t passed_ms;
     size_t n_ranges; /* of the request, which are searched to their end */
     size_t size;
     uint8_t from[]; /* the next range is searched up to this key */
@@ -195,7 +196,7 @@ static void keep_progress(const struct search *search, struct kv_slice key)
     /* Without memory the next try repeats this one. */
     progress = malloc(sizeof *progress + key.size);
     if (progress) {
-        *progress = (struct kv_due_progress){.n_ranges = search->n_ranges - 1, .size = key.size};
+        *progress = (struct kv_due_progress){search->passed_ms, search->n_ranges - 1, key.size};
         memcpy(progress->from, key.data, key.size);
         free(*search->read->progress);
         *search->read->progress = progress;
@@ -226,6 +227,7 @@ static int search_range(struct search *search, const Kv__KeyRange *range, struct
     /* Keys that a filter of slots leaves out count as looks, too. */
     unfiltered.served_slots = false;
     unfiltered.slots.len = 0;
+    progress = progress && progress->passed_ms == search->passed_ms ? progress : NULL;
     if (search->page_keys == 0) {
         const size_t index = search->n_ranges++;
 

@@ -14,7 +14,7 @@ struct kv_due_progress;
 
 struct kv_due_read {
     const Kv__Request *request; /* valid */
-    int64_t now_ms;             /* the same at each try */
+    int64_t now_ms;
     /* It runs by kv_machine_try_read(). That hides flushed keys, and gives a script up if a call
      * meets a due key. A reader can do neither. */
     bool is_trial;

@@ -1,10 +1,12 @@
 /* Reads that touch much are answered by the read worker, from the state of one moment, while the
  * node goes on: with the same answers as on the core, whatever changes meanwhile. */
 #include "tests/support/c/machine/machine_calls.h"
+#include "tests/support/c/machine/request_text.h"
 #include "tests/support/c/node/cluster.h"
 #include "tests/support/c/request.h"
 
 #include "common/limits.h"
+#include "server/machine/state/internal.h"
 #include "server/node/node_internal.h"
 
 #include <setjmp.h>
@@ -109,6 +111,54 @@ static void a_long_read_sees_one_moment(void **state)
     assert_int_equal(read->reply->revision, read->reply->range->revision);
     cluster_request_free(read);
     cluster_request_free(small);
+    end_cluster(cluster);
+}
+
+static struct cluster_request *submit_text(struct cluster *cluster, const char *text)
+{
+    Kv__Request *request = request_of("%s", text);
+    struct cluster_request *sent = cluster_submit(cluster, 1, request);
+
+    kv__request__free_unpacked(request, NULL);
+    return sent;
+}
+
+/* The third read passes the check of its keys before the flush, and gets its view after it. */
+static void no_read_sees_a_part_of_a_flush(void **state)
+{
+    struct cluster *cluster = new_cluster();
+    struct kv_store *store = &cluster_node(cluster, 1)->machine->store;
+    struct cluster_request *reads[3], *flush, *script, *scan;
+
+    (void)state;
+    store->backlog.flush_at_once_keys = store->backlog.flush_step_keys = 1;
+    cluster_stall(cluster, 1, CLUSTER_READ, STALL_MS);
+    for (unsigned i = 0; i < 3; i++) {
+        reads[i] = range(cluster, 0);
+    }
+    assert_true(cluster_run_until(cluster, is_lent, NULL, 1000));
+    flush = submit_text(cluster, "delete { ranges { special: 3 } gradual: 1 }");
+    assert_int_equal(cluster_await(cluster, flush, 100), KV__CODE__OK);
+    cluster_stall(cluster, 1, CLUSTER_LOG, UINT64_C(2) * STALL_MS);
+    expect(cluster, call_get(&arena, "key39", 0), KV__CODE__NOT_FOUND);
+    script =
+        submit_text(cluster, "script_read { text: 'return redis.call(\"exists\", \"key39\")' }");
+    scan = submit_text(cluster, "script_read { text: 'return #redis.call(\"keys\", \"key39*\")' }");
+    assert_int_equal(cluster_await(cluster, script, 100), KV__CODE__OK);
+    assert_int_equal(script->reply->script_read->values[0]->integer, 0);
+    assert_int_equal(cluster_await(cluster, reads[0], 2000), KV__CODE__OK);
+    assert_all_are(reads[0], KEYS, "before");
+    assert_true(kv_tree_count(&store->tree) > KEYS / 2);
+    assert_int_equal(cluster_await(cluster, reads[2], 2000), KV__CODE__OK);
+    assert_all_are(reads[2], 0, "");
+    assert_int_equal(cluster_await(cluster, scan, 2000), KV__CODE__OK);
+    assert_int_equal(scan->reply->script_read->values[0]->integer, 0);
+    for (unsigned i = 0; i < 3; i++) {
+        cluster_request_free(reads[i]);
+    }
+    cluster_request_free(flush);
+    cluster_request_free(script);
+    cluster_request_free(scan);
     end_cluster(cluster);
 }
 
@@ -229,6 +279,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_long_read_sees_one_moment),
+        cmocka_unit_test(no_read_sees_a_part_of_a_flush),
         cmocka_unit_test(long_reads_wait_for_each_other_and_may_end_early),
         cmocka_unit_test(a_long_read_waits_for_its_reader),
         cmocka_unit_test(long_reads_choose_anew_by_chance),

@@ -353,6 +353,18 @@ static void a_waiter_does_not_revive_its_flushed_destination(void **state)
     assert_int_equal(slow.reply->list_len->count, 1);
 }
 
+static void an_expiring_field_does_not_revive_its_flushed_hash(void **state)
+{
+    (void)state;
+    put_keys(&slow, "a/", 20, "");
+    ON(slow, OK, "hash_set { key: 'h' fields { name: 'goes' } fields { name: 'stays' } }");
+    ON(slow, OK, "hash_expire { key: 'h' fields: 'goes' ttl_ms: 5 }");
+    ON(slow, OK, "delete { ranges { special: 3 } gradual: 1 }");
+    machine_rig_pass_time(&slow.rig, 10);
+    assert_true(read_now(&slow, "exists { keys: 'h' }", NULL));
+    assert_int_equal(slow.reply->exists->count, 0);
+}
+
 /* Returns the entries for which the read waits. */
 static unsigned entries_until(const char *text)
 {
@@ -431,6 +443,7 @@ int main(void)
         CASE(a_flush_reports_its_progress_and_keeps_its_history),
         CASE(a_transaction_deletes_at_once),
         CASE(a_waiter_does_not_revive_its_flushed_destination),
+        CASE(an_expiring_field_does_not_revive_its_flushed_hash),
         CASE(a_read_waits_only_for_due_keys_that_it_would_return),
         CASE(a_write_expires_only_the_due_keys_of_its_range),
         CASE(a_write_gets_busy_for_a_backlog_above_its_allowance),
