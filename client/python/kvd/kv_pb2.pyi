@@ -1418,6 +1418,14 @@ class JsonResult(_message.Message):
     missing_path: int
     def __init__(self, json: _Optional[bytes] = ..., changed: _Optional[int] = ..., first_type: _Optional[str] = ..., missing_path: _Optional[int] = ...) -> None: ...
 
+class KeyGlob(_message.Message):
+    __slots__ = ["offset", "text"]
+    OFFSET_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    offset: int
+    text: bytes
+    def __init__(self, text: _Optional[bytes] = ..., offset: _Optional[int] = ...) -> None: ...
+
 class KeyHistory(_message.Message):
     __slots__ = ["descending", "from_revision", "key", "limit", "to_revision"]
     DESCENDING_FIELD_NUMBER: _ClassVar[int]
@@ -2287,12 +2295,13 @@ class QuotaUse(_message.Message):
     def __init__(self, quota: _Optional[_Union[Quota, _Mapping]] = ..., keys: _Optional[int] = ..., bytes: _Optional[int] = ..., leased_keys: _Optional[int] = ..., counting: _Optional[bool] = ..., refused: _Optional[int] = ...) -> None: ...
 
 class Range(_message.Message):
-    __slots__ = ["at_revision", "count_only", "credit", "cursor", "descending", "keys_only", "limit", "max_create_revision", "max_mod_revision", "min_create_revision", "min_mod_revision", "order_by", "permitted_only", "range", "stream", "with_total"]
+    __slots__ = ["at_revision", "count_only", "credit", "cursor", "descending", "glob", "keys_only", "limit", "max_create_revision", "max_mod_revision", "min_create_revision", "min_mod_revision", "order_by", "permitted_only", "range", "stream", "with_total"]
     AT_REVISION_FIELD_NUMBER: _ClassVar[int]
     COUNT_ONLY_FIELD_NUMBER: _ClassVar[int]
     CREDIT_FIELD_NUMBER: _ClassVar[int]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
     DESCENDING_FIELD_NUMBER: _ClassVar[int]
+    GLOB_FIELD_NUMBER: _ClassVar[int]
     KEYS_ONLY_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     MAX_CREATE_REVISION_FIELD_NUMBER: _ClassVar[int]
@@ -2309,6 +2318,7 @@ class Range(_message.Message):
     credit: int
     cursor: bytes
     descending: bool
+    glob: KeyGlob
     keys_only: bool
     limit: int
     max_create_revision: int
@@ -2320,7 +2330,7 @@ class Range(_message.Message):
     range: KeyRange
     stream: bool
     with_total: bool
-    def __init__(self, range: _Optional[_Union[KeyRange, _Mapping]] = ..., limit: _Optional[int] = ..., descending: _Optional[bool] = ..., keys_only: _Optional[bool] = ..., count_only: _Optional[bool] = ..., at_revision: _Optional[int] = ..., min_mod_revision: _Optional[int] = ..., max_mod_revision: _Optional[int] = ..., min_create_revision: _Optional[int] = ..., max_create_revision: _Optional[int] = ..., cursor: _Optional[bytes] = ..., stream: _Optional[bool] = ..., credit: _Optional[int] = ..., permitted_only: _Optional[bool] = ..., with_total: _Optional[bool] = ..., order_by: _Optional[_Union[RangeOrder, str]] = ...) -> None: ...
+    def __init__(self, range: _Optional[_Union[KeyRange, _Mapping]] = ..., limit: _Optional[int] = ..., descending: _Optional[bool] = ..., keys_only: _Optional[bool] = ..., count_only: _Optional[bool] = ..., at_revision: _Optional[int] = ..., min_mod_revision: _Optional[int] = ..., max_mod_revision: _Optional[int] = ..., min_create_revision: _Optional[int] = ..., max_create_revision: _Optional[int] = ..., cursor: _Optional[bytes] = ..., stream: _Optional[bool] = ..., credit: _Optional[int] = ..., permitted_only: _Optional[bool] = ..., with_total: _Optional[bool] = ..., order_by: _Optional[_Union[RangeOrder, str]] = ..., glob: _Optional[_Union[KeyGlob, _Mapping]] = ...) -> None: ...
 
 class RangeResult(_message.Message):
     __slots__ = ["count", "cursor", "kvs", "more", "revision", "total"]

@@ -30,6 +30,7 @@ Kv__Compare *kv_redis_set_compare(struct kv_redis_call *call,
 /* What SCAN and its kin leave out. */
 struct kv_redis_filter {
     struct kv_slice pattern;
+    Kv__KeyGlob *glob; /* the pattern, if the state machine matches it */
     struct kv_slice type;
     bool has_pattern, has_type;
     bool knows_json; /* the mark of a document decides its type */

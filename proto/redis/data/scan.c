@@ -2,6 +2,7 @@
 #include "common/fiber.h"
 #include "proto/bytes.h"
 #include "proto/eviction.h"
+#include "proto/gates.h"
 #include "proto/needs.h"
 #include "proto/redis/access.h"
 #include "proto/redis/data/elements.h"
@@ -142,6 +143,10 @@ static void ask_keys(struct kv_redis_call *call, ProtobufCBinaryData cursor)
         range->permitted_only = asks_permitted_only(call);
         range->limit = filter->limit;
         range->cursor = cursor;
+        range->glob = filter->glob;
+    }
+    if (filter->glob && call->database > 0) {
+        filter->glob->offset = (uint32_t)(spans[0]->start.len - prefix.size);
     }
 }
 
@@ -309,6 +314,27 @@ void kv_redis_render_scan(const struct kv_redis_call *call,
     }
 }
 
+/* KEYS alone is read in pages, and matched while it is rendered. Within a script or a transaction
+ * it is one reply, so the state machine must leave the other keys out. */
+static bool asks_for_matches(const struct kv_redis_call *call)
+{
+    return call->host->is_of_machine
+               ? call->version >= KV_SINCE_LARGE_SCRIPTS
+               : call->client->runs_exec && call->client->machine_version >= KV_SINCE_LARGE_SCRIPTS;
+}
+
+/* False: no memory, which is answered. */
+static bool hand_over_pattern(struct kv_redis_call *call, struct kv_redis_filter *filter)
+{
+    filter->glob = kv_redis_alloc(call, sizeof *filter->glob);
+    if (filter->glob) {
+        kv__key_glob__init(filter->glob);
+        filter->glob->text = kv_proto_of_slice(filter->pattern);
+        filter->has_pattern = false;
+    }
+    return filter->glob != NULL;
+}
+
 void kv_redis_translate_keys(struct kv_redis_call *call)
 {
     struct kv_redis_filter *filter = kv_redis_alloc(call, sizeof *filter);
@@ -316,6 +342,9 @@ void kv_redis_translate_keys(struct kv_redis_call *call)
     if (filter && kv_redis_check_pattern(call, call->words[1])) {
         *filter =
             (struct kv_redis_filter){.pattern = call->words[1], .has_pattern = is_filter(call, 1)};
+        if (filter->has_pattern && asks_for_matches(call) && !hand_over_pattern(call, filter)) {
+            return;
+        }
         call->memo = filter;
         ask_keys(call, (ProtobufCBinaryData){0});
     }

@@ -4,6 +4,9 @@
 
 #include "common/assert.h"
 #include "common/fiber.h"
+#include "common/inline.h"
+#include "proto/keyspace.h"
+#include "proto/redis/glob.h"
 #include "server/machine/commands/order.h"
 #include "server/machine/commands/past.h"
 #include "server/machine/commands/shards/slots.h"
@@ -13,7 +16,7 @@
 #include <string.h>
 
 /* Bytes of a key-value on the wire besides key and value, at most. */
-enum { KEY_VALUE_OVERHEAD_BYTES = 96 };
+enum { KEY_VALUE_OVERHEAD_BYTES = 96, NAME_OVERHEAD_BYTES = 8 };
 
 static int check_filter(int64_t min, int64_t max, const char *what, struct kv_error *ret_error)
 {
@@ -48,6 +51,21 @@ static int check_order_and_total(const Kv__Range *range, struct kv_error *ret_er
     return 0;
 }
 
+static int check_glob(const Kv__Range *range, struct kv_error *ret_error)
+{
+    if (range->glob && range->glob->text.len > KV_REDIS_PATTERN_BYTES_MAX) {
+        return kv_error_set(
+            ret_error, KV_INVALID, "a glob has at most %u bytes", KV_REDIS_PATTERN_BYTES_MAX);
+    }
+    if (range->glob && (!range->keys_only || range->count_only || range->stream ||
+                        range->order_by != KV__RANGE_ORDER__ORDER_KEY)) {
+        return kv_error_set(ret_error,
+                            KV_INVALID,
+                            "a glob needs keys_only, and takes no count_only, stream or order_by");
+    }
+    return 0;
+}
+
 int kv_validate_range(const Kv__Request *request,
                       const struct kv_machine_settings *settings,
                       struct kv_error *ret_error)
@@ -71,6 +89,7 @@ int kv_validate_range(const Kv__Request *request,
     if (status == 0 && range->stream && range->count_only) {
         return kv_error_set(ret_error, KV_INVALID, "count_only is not streamed");
     }
+    status = status ? status : check_glob(range, ret_error);
     return status ? status : check_order_and_total(range, ret_error);
 }
 
@@ -80,8 +99,9 @@ struct query {
     int64_t revision; /* 0: now */
     struct kv_bounds *bounds;
     struct kv_slot_filter filter;
-    const struct kv_spans *readable; /* other keys are left out; NULL: none is */
-    bool has_position;               /* the last key given; the next is beyond it */
+    const struct kv_spans *readable;  /* other keys are left out; NULL: none is */
+    struct kv_redis_matcher *matcher; /* of the glob; NULL: there is none */
+    bool has_position;                /* the last key given; the next is beyond it */
     struct kv_slice position;
     uint64_t max_keys;
     uint64_t max_bytes;
@@ -145,10 +165,38 @@ static bool passes(const struct query *query, const struct kv_record *record)
             record->create_revision <= range->max_create_revision);
 }
 
-static uint64_t wire_cost(const struct kv_record *record, bool keys_only)
+static uint64_t wire_cost(const struct query *query, const struct kv_record *record)
 {
-    return KEY_VALUE_OVERHEAD_BYTES + kv_record_key_size(record) +
-           (keys_only ? 0 : kv_listed_size(record));
+    return (query->matcher ? NAME_OVERHEAD_BYTES : KEY_VALUE_OVERHEAD_BYTES) +
+           kv_record_key_size(record) + (query->range->keys_only ? 0 : kv_listed_size(record));
+}
+
+/* Tells whether a key passes the glob. A long key or glob counts as further visits. */
+static bool matches(const struct query *query, struct kv_slice key, uint64_t *visits)
+{
+    /* Redis's empty key is stored under a name that is not empty. */
+    const size_t offset = kv_keyspace_is_empty_key(key) ? key.size : query->range->glob->offset;
+
+    *visits += key.size * query->matcher->n_words / KV_REDIS_GLOB_FIBER_STEP;
+    return key.size >= offset &&
+           kv_redis_matcher_accepts(query->matcher, kv_slice_after(key, offset));
+}
+
+/* Adds a record to machine->kv_pointers, as the i-th. */
+static void give(struct kv_machine *machine,
+                 const struct query *query,
+                 const struct kv_record *record,
+                 size_t i)
+{
+    Kv__KeyValue *kv;
+
+    kv_machine_reserve_kvs(machine, i + 1);
+    kv = machine->kv_pointers[i];
+    kv_answer_key_value(machine, kv, record, query->range->keys_only);
+    if (query->matcher) {
+        kv__key_value__init(kv);
+        kv->key = kv_proto_of_slice(kv_record_key(record));
+    }
 }
 
 /* The record at the cursor. Of now, what is dead is stepped over by whole subtrees: a queue of keys
@@ -215,7 +263,7 @@ static struct found collect(struct kv_machine *machine, const struct query *quer
          range->descending ? kv_tree_previous(&cursor) : kv_tree_next(&cursor)) {
         const struct kv_record *record =
             query->revision ? kv_store_record_at(&machine->store, newest, query->revision) : newest;
-        const bool is_wanted = record && passes(query, record);
+        bool is_wanted = record && passes(query, record);
 
         if (is_outside(query, kv_record_key(newest))) {
             return found;
@@ -229,8 +277,10 @@ static struct found collect(struct kv_machine *machine, const struct query *quer
             found.more = true;
             return found;
         }
+        is_wanted =
+            is_wanted && (!query->matcher || matches(query, kv_record_key(record), &found.visits));
         if (is_wanted) {
-            uint64_t cost = range->count_only ? 0 : wire_cost(record, range->keys_only);
+            uint64_t cost = range->count_only ? 0 : wire_cost(query, record);
 
             if (found.n > 0 &&
                 (bytes + cost > query->max_bytes || holds_too_much(machine, query, found.n))) {
@@ -239,9 +289,7 @@ static struct found collect(struct kv_machine *machine, const struct query *quer
             }
             bytes += cost;
             if (!range->count_only) {
-                kv_machine_reserve_kvs(machine, found.n + 1);
-                kv_answer_key_value(
-                    machine, machine->kv_pointers[found.n], record, range->keys_only);
+                give(machine, query, record, found.n);
             }
             found.n++;
         }
@@ -256,6 +304,18 @@ static struct found collect(struct kv_machine *machine, const struct query *quer
         mark = kv_copies_mark(copies);
     }
     return found;
+}
+
+/* As collect(), with a glob. Keys that do not match take no memory, so only the work limit bounds
+ * their number. Apart, for the size of the matcher. */
+static KV_APART struct found collect_matches(struct kv_machine *machine, struct query query)
+{
+    struct kv_redis_matcher matcher;
+
+    kv_redis_matcher_init(&matcher, kv_slice_of_proto(query.range->glob->text));
+    query.matcher = &matcher;
+    query.max_visits = machine->settings.work_elements;
+    return collect(machine, &query);
 }
 
 static bool is_inside(const struct query *query, struct kv_slice key)
@@ -332,12 +392,11 @@ static int collect_ordered(struct kv_machine *machine,
     for (; found->n < order.n; found->n++) {
         const struct kv_record *record = order.items[found->n].record;
 
-        bytes += wire_cost(record, range->keys_only);
+        bytes += wire_cost(query, record);
         if (found->n > 0 && (bytes > query->max_bytes || holds_too_much(machine, query, 0))) {
             break;
         }
-        kv_machine_reserve_kvs(machine, found->n + 1);
-        kv_answer_key_value(machine, machine->kv_pointers[found->n], record, range->keys_only);
+        give(machine, query, record, found->n);
         found->last = kv_record_key(record);
     }
     found->more = order.has_more || found->n < order.n;
@@ -382,7 +441,7 @@ static bool wants_all(const struct query *query)
     const Kv__Range *range = query->range;
 
     return !range->min_mod_revision && !range->max_mod_revision && !range->min_create_revision &&
-           !range->max_create_revision && !query->has_position;
+           !range->max_create_revision && !query->has_position && !range->glob;
 }
 
 static int count_all(struct kv_machine *machine,
@@ -431,7 +490,7 @@ static int find(struct kv_machine *machine,
     if (range->order_by != KV__RANGE_ORDER__ORDER_KEY && !range->count_only) {
         status = collect_ordered(machine, query, answer, found);
     } else {
-        *found = collect(machine, query);
+        *found = range->glob ? collect_matches(machine, *query) : collect(machine, query);
     }
     if (found->more && range->count_only && found->n < query->max_keys) {
         status = too_many_to_count(machine, answer);

@@ -147,7 +147,7 @@ struct kv_call_method {
     void (*deinit)(struct kv_net_call *call);
 };
 
-enum { KV_CALL_STATE_BYTES = 448 };
+enum { KV_CALL_STATE_BYTES = 464 };
 
 /* The driver embeds it in a struct of its own. */
 struct kv_net_call {
