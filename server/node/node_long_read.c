@@ -300,31 +300,49 @@ static void abandon(struct kv_node_long_read *read)
     kv_machine_reader_stop(read->reader);
 }
 
-/* Tells whether the read may no longer keep its view for a client that has no room. */
-static bool must_hurry(struct kv_node *node, const struct kv_node_long_read *read)
-{
-    const uint64_t now_ns = kv_node_now_ns(node);
-    const bool is_strained = now_ns < node->memory.slowed_until_ns || kv_budget_is_tight() ||
-                             kv_budget_pressure() > KV_BUDGET_AMPLE;
+/* What the views of reads in pieces cost now. */
+enum strain {
+    EASY,
+    STRAINED,   /* writes are slowed for views, or memory is short */
+    UNBEARABLE, /* no view may wait for a client */
+};
 
-    if (read->op->credit == UINT64_MAX || node->stopping || read->machine != node->machine ||
-        kv_budget_is_critical() || kv_node_pins_too_much(node)) {
+static enum strain strain_of(const struct kv_node *node)
+{
+    if (node->stopping || kv_budget_is_critical() || kv_node_pins_too_much(node)) {
+        return UNBEARABLE;
+    }
+    return kv_node_now_ns(node) < node->memory.slowed_until_ns || kv_budget_is_tight() ||
+                   kv_budget_pressure() > KV_BUDGET_AMPLE
+               ? STRAINED
+               : EASY;
+}
+
+/* Tells whether the read may no longer keep its view for a client that has no room. */
+static bool must_hurry(const struct kv_node_long_read *read, enum strain strain)
+{
+    const struct kv_node *node = read->node;
+
+    if (read->is_hurried || strain == UNBEARABLE || read->op->credit == UINT64_MAX ||
+        read->machine != node->machine) {
         return true;
     }
-    return read->has_sent ? is_strained && read->op->credit == 0 &&
-                                now_ns - read->sent_ns >= STRAINED_WAIT_MS * UINT64_C(1000000)
-                          : node->n_reads_in_pieces >= READS_IN_PIECES_MAX;
+    if (!read->has_sent) {
+        return node->n_reads_in_pieces >= READS_IN_PIECES_MAX;
+    }
+    return strain == STRAINED && read->op->credit == 0 &&
+           kv_node_now_ns(node) - read->sent_ns >= STRAINED_WAIT_MS * UINT64_C(1000000);
 }
 
 /* What follows for a read that has made a piece. */
 enum step { WAIT, RUN, END };
 
-static enum step next_step(struct kv_node *node, const struct kv_node_long_read *read)
+static enum step next_step(const struct kv_node_long_read *read, enum strain strain)
 {
-    if (is_unwanted(read->op) || node->unfit_index != 0) {
+    if (is_unwanted(read->op) || read->node->unfit_index != 0) {
         return END;
     }
-    if (read->is_hurried || must_hurry(node, read)) {
+    if (must_hurry(read, strain)) {
         return kv_node_pieces_rest_fits(&read->pieces) ? RUN : END;
     }
     return read->op->credit > 0 || read->pieces.state != KV_PIECES_FULL ? RUN : WAIT;
@@ -335,7 +353,7 @@ static void park(struct kv_node *node, struct kv_node_long_read *read)
 {
     if (!read->has_sent) {
         KV_REACHED("long-read-in-pieces");
-        read->is_hurried = must_hurry(node, read);
+        read->is_hurried = must_hurry(read, strain_of(node));
         read->has_sent = true;
         read->is_slow = false; /* it keeps its grant */
         node->n_reads_in_pieces++;
@@ -358,7 +376,8 @@ static void slice_done(struct kv_job *job)
     if (kv_fiber_is_paused(read->fiber)) {
         const bool is_full = !read->is_abandoned && read->pieces.state == KV_PIECES_FULL;
 
-        if (!read->is_abandoned && (read->has_sent || (is_full && next_step(node, read) != END))) {
+        if (!read->is_abandoned &&
+            (read->has_sent || (is_full && next_step(read, strain_of(node)) != END))) {
             park(node, read);
             return;
         }
@@ -390,13 +409,14 @@ static void submit(struct kv_node *node, struct kv_node_long_read *read)
 
 static void resume(struct kv_node *node, struct kv_node_long_read *read)
 {
+    const enum strain strain = strain_of(node);
     struct kv_op *op = read->op;
 
     read->is_parked = false;
-    if (next_step(node, read) == END) {
+    if (next_step(read, strain) == END) {
         abandon(read);
     } else if (read->pieces.state == KV_PIECES_FULL) {
-        read->is_hurried = read->is_hurried || must_hurry(node, read);
+        read->is_hurried = must_hurry(read, strain);
         kv_node_pieces_resume(&read->pieces, read->is_hurried ? UINT64_MAX : op->credit);
         op->pieces_ops->prepare(op, read->pieces.piece_bytes, &read->reply);
         op->credit = 0;
@@ -486,6 +506,7 @@ static bool has_room(struct kv_node *node, struct kv_op *op)
 static struct kv_op *choose(struct kv_node *node)
 {
     const bool slow_ones_wait = has_slow_read(node);
+    const enum strain strain = node->n_reads_in_pieces > 0 ? strain_of(node) : EASY;
     struct kv_op *chosen = NULL;
 
     for (struct kv_op *op = node->lists[KV_OP_LONG_READ].first, *next; op; op = next) {
@@ -494,7 +515,7 @@ static struct kv_op *choose(struct kv_node *node)
             kv_node_fail(node, op, KV_DEADLINE, "the client has gone");
         } else if (is_served(node, op) || (chosen && last_read_of(op) >= last_read_of(chosen))) {
             continue;
-        } else if (op->long_read ? next_step(node, op->long_read) != WAIT
+        } else if (op->long_read ? next_step(op->long_read, strain) != WAIT
                                  : !node->memory.must_drop_state &&
                                        !(op->is_slow && slow_ones_wait) && has_room(node, op)) {
             chosen = op;
