@@ -562,9 +562,11 @@ void kv_redis_render_dbsize(const struct kv_redis_call *call,
     kv_redis_write_integer(out, (int64_t)n);
 }
 
-/* A deletion that is too large for one command is repeated in pieces. */
+/* A large deletion is gradual, and further requests ask for its end. A deletion that is too large
+ * for one command, and cannot be gradual, is repeated in pieces. */
 struct kv_redis_flush {
-    uint64_t next_limit; /* of the next piece; 0: the command is over */
+    uint64_t next_limit; /* of the next piece; 0: there is none */
+    bool is_in_progress;
     uint32_t n_pieces;
     bool has_deleted;
 };
@@ -576,6 +578,8 @@ bool kv_redis_plan_piece(const struct kv_redis_call *call, const Kv__Reply *repl
         reply->result_case == KV__REPLY__RESULT_DELETE && reply->delete_->deleted == limit;
     uint64_t next = is_full ? limit : 0;
 
+    call->flush->is_in_progress =
+        reply->result_case == KV__REPLY__RESULT_DELETE && reply->delete_->in_progress;
     if (reply->code == KV__CODE__TOO_LARGE) {
         next = limit == 0 ? KV_REDIS_FLUSH_PIECE_KEYS : limit / 2;
     }
@@ -591,15 +595,17 @@ bool kv_redis_flush_has_deleted(const struct kv_redis_call *call)
 
 bool kv_redis_has_piece(const struct kv_redis_call *call)
 {
-    return call->flush && call->flush->next_limit > 0;
+    return call->flush && (call->flush->next_limit > 0 || call->flush->is_in_progress);
 }
 
 void kv_redis_begin_piece(const struct kv_redis_call *call)
 {
     call->request->delete_->limit = call->flush->next_limit;
+    call->request->delete_->only_asks = call->flush->is_in_progress;
     call->request->session = NULL;
+    call->flush->n_pieces += !call->flush->is_in_progress;
     call->flush->next_limit = 0;
-    call->flush->n_pieces++;
+    call->flush->is_in_progress = false;
 }
 
 /* flushall: every database. */
@@ -624,6 +630,8 @@ void kv_redis_translate_flush(struct kv_redis_call *call)
     call->is_lesson = true;
     /* For a client of the Redis port, Request.by_redis says the same. */
     command->keep_protected = call->version >= KV_PROTECT_VERSION || call->client->keeps_protected;
+    command->gradual =
+        call->version == 0 && call->client->machine_version >= KV_SINCE_LEAN_DELETIONS;
     command->ranges = spans;
     command->n_ranges = find_spans(call, kv_slice_of(NULL, 0), spans);
     if (is_all && command->n_ranges > 0) {

@@ -31,12 +31,16 @@ static unsigned database_of(ProtobufCBinaryData key)
 }
 
 /* Whether the deletion is that of FLUSHALL or FLUSHDB. */
-static bool is_flush(const Kv__Delete *command)
+static bool is_flush(const Kv__Delete *command, const Kv__DeleteResult *result)
 {
     const Kv__KeyRange *range = command->n_ranges > 0 ? command->ranges[0] : NULL;
 
-    if (!range || command->n_keys > 0) {
+    if (!range || command->n_keys > 0 || command->only_asks) {
         return false;
+    }
+    /* Nothing else reports the keys of a gradual deletion. */
+    if (result->in_progress) {
+        return true;
     }
     if (range->special == KV__KEY_RANGE__SPECIAL__PREFIX) {
         return range->start.len == KV_DATABASE_BYTES && database_of(range->start) > 0;
@@ -385,7 +389,7 @@ void kv_notices_name(struct kv_machine *machine, const Kv__Request *request, con
         name_new_consumers(machine);
     } else if (request->command_case == KV__REQUEST__COMMAND_DATABASE_SWAP ||
                (request->command_case == KV__REQUEST__COMMAND_DELETE &&
-                is_flush(request->delete_))) {
+                is_flush(request->delete_, reply->delete_))) {
         machine->store.notices.named_until = kv_history_end_sequence(&machine->store.history);
         kv_changes_add_notice(machine, NULL, 0, NULL);
     } else {

@@ -12,7 +12,7 @@
 
 enum {
     KEY_BYTES_PER_LOOK = 256,               /* a step passes fewer long keys */
-    MORE_KEYS_MAX = 4 * KV_FLUSH_STEP_KEYS, /* of a step, after an entry with many changes */
+    MORE_KEYS_MAX = 8 * KV_FLUSH_STEP_KEYS, /* of a step, after an entry with many changes */
     READ_LOOKS_MAX = 256, /* a read that finds only newer keys in so many waits all the same */
 };
 

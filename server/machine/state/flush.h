@@ -19,7 +19,7 @@
 /* These decide the state: they change only with a version of the machine. */
 enum {
     KV_FLUSH_AT_ONCE_KEYS = 32768, /* a deletion of so many takes about 15 ms, and is not gradual */
-    KV_FLUSH_STEP_KEYS = 4096,     /* that an entry looks at */
+    KV_FLUSH_STEP_KEYS = 2048,     /* that an entry looks at */
 };
 
 static inline bool kv_flush_has(const struct kv_store *store, const struct kv_record *record)
