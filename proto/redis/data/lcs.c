@@ -187,6 +187,7 @@ static void write_subsequence(const struct table *table, struct kv_redis_out *ou
     size_t at = sizeof text;
 
     while (previous_match(table, &match)) {
+        KV_ASSERT(table->a.data && match.size <= at);
         at -= match.size;
         memcpy(text + at, table->a.data + match.in_a, match.size);
     }
