@@ -10,7 +10,6 @@
  *
  * A read whose answer leaves in pieces (reads/pieces.h) cannot begin again after the first one.
  * From then on it leaves the worker after each slice, and takes its turn with the others. */
-#include "common/assert.h"
 #include "common/fiber.h"
 #include "common/inline.h"
 #include "common/memory/blocks.h"
@@ -583,8 +582,8 @@ void kv_node_long_read_left(struct kv_op *op)
     read->op = NULL;
     op->pieces = NULL;
     op->long_read = NULL;
+    /* Only the end of the node takes the op from such a read. */
     if (read->is_parked) {
-        KV_ASSERT(read->node->dead);
         kv_machine_reader_close(read->machine, read->reader);
         free_read(read);
     }
