@@ -195,21 +195,23 @@ void kv_node_pieces_render(struct kv_node_pieces *pieces, const Kv__Reply *reply
     const uint64_t size =
         kv_proto_size(&reply->base) + kv_machine_reader_left_out_bytes(pieces->reader);
     const struct kv_reader_memory kept = kv_machine_reader_memory(pieces->reader);
-    const uint64_t kept_bytes = kept.charged_bytes + kept.other_bytes;
-
+    const bool may_keep = kept.other_bytes <= kv_budget_room();
     /* Pieces save nothing if the reply takes more memory than its answer. Half of the room stays
      * for what a protocol adds to the packed size. */
-    if (reply->code != KV__CODE__OK || size <= pieces->piece_bytes ||
-        (size <= kept_bytes && size <= whole_bytes_max() / 2)) {
+    const bool is_small =
+        size <= pieces->piece_bytes ||
+        (size <= kept.charged_bytes + kept.other_bytes && size <= whole_bytes_max() / 2);
+
+    if (reply->code != KV__CODE__OK || is_small || (!may_keep && size <= whole_bytes_max())) {
         render_whole(pieces, reply, size);
-    } else if (kept.other_bytes <= kv_budget_room()) {
+    } else if (may_keep) {
         pieces->kept_bytes = kept.other_bytes;
         pieces->left_bytes = size;
         move(pieces, KV_PIECES_SENDING);
         begin_piece(pieces);
         render(pieces, reply);
-    } else if (size <= whole_bytes_max()) {
-        render_whole(pieces, reply, size);
+    } else {
+        pieces->status = KV_NO_MEMORY;
     }
 }
 

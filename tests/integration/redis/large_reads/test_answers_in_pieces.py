@@ -69,10 +69,11 @@ READS = ["LRANGE list 0 -1", "LRANGE list -4097 -2", "LRANGE list 7 1030", "LRAN
          "LRANGE list 4000 99999", "ZRANGE zset 0 -1 WITHSCORES", "ZREVRANGE zset 3 -1026",
          "ZRANGEBYSCORE zset (1 +inf LIMIT 5 4100", "ZREVRANGEBYSCORE zset 1000 -inf LIMIT 1 2048",
          "ZRANGEBYLEX same [00100 +", "ZREVRANGEBYLEX same + - LIMIT 9 -1", "XRANGE stream - +",
-         "XREVRANGE stream + - COUNT 4096", "XRANGE stream 3 + COUNT 1025", "XREVRANGE stream 1500 2",
-         "XREAD STREAMS stream 0", "SORT list ALPHA DESC", "LRANGE zset 0 -1", "HGETALL list"]
-UNORDERED = ["HGETALL hash", "HKEYS hash", "HVALS hash", "SMEMBERS set", "SUNION set none", "KEYS *",
-             "KEYS 0*7n*", "KEYS *04999*"]
+         "XREVRANGE stream + - COUNT 4096", "XRANGE stream 3 + COUNT 1025",
+         "XREVRANGE stream 1500 2", "XREAD STREAMS stream 0", "SORT list ALPHA DESC",
+         "LRANGE zset 0 -1", "HGETALL list"]
+UNORDERED = ["HGETALL hash", "HKEYS hash", "HVALS hash", "SMEMBERS set", "SUNION set none",
+             "KEYS *", "KEYS 0*7n*", "KEYS *04999*"]
 
 
 @pytest.mark.parametrize("protocol", [2, 3])
@@ -84,7 +85,7 @@ def test_collections_come_as_from_redis(client, redis, protocol):
             each.call("HELLO", protocol)
             ask(each, [("RPUSH", "list", *NAMES), ("SADD", "set", *NAMES),
                        ("HSET", "hash", *(word for name in NAMES for word in (name, name[::-1]))),
-                       ("ZADD", "zset", *(word for i, name in enumerate(NAMES) for word in (i / 4, name))),
+                       ("ZADD", "zset", *(word for i in range(N) for word in (i / 4, NAMES[i]))),
                        ("ZADD", "same", *(word for name in NAMES for word in (0, name))),
                        ("MSET", *(word for name in NAMES for word in (name, 1)))])
             # A page ends at each end of the sequence numbers.
@@ -98,7 +99,8 @@ def test_collections_come_as_from_redis(client, redis, protocol):
 
 def test_the_longest_string_needs_no_copy(node, client):
     size = 512 * MIB
-    ask(client, [("SETRANGE", "s", size - 3, "end"), ("SETRANGE", "s", 0, "start"), ("SET", "empty", "")])
+    ask(client, [("SETRANGE", "s", size - 3, "end"), ("SETRANGE", "s", 0, "start"),
+                 ("SET", "empty", "")])
     with grows_at_most(node, 16 * MIB):
         client.send(encode("GET", "s"))
         assert client.file.read(17) == b"$%d\r\nstart" % size
@@ -108,7 +110,8 @@ def test_the_longest_string_needs_no_copy(node, client):
     assert say(client, f"GETRANGE s {-20 * MIB} -2") == bulk(bytes(20 * MIB - 3) + b"en")
     value = os.urandom(MIB)
     ask(client, [("APPEND", "t", value)] * 3)
-    assert say(client, "MGET t empty none t") == b"*4\r\n%b$0\r\n\r\n$-1\r\n%b" % ((bulk(3 * value),) * 2)
+    whole = bulk(3 * value)
+    assert say(client, "MGET t empty none t") == b"*4\r\n%b$0\r\n\r\n$-1\r\n%b" % (whole, whole)
 
 
 def test_the_memory_of_a_read_does_not_grow_with_the_collection(node, client):
@@ -123,7 +126,8 @@ def test_the_memory_of_a_read_does_not_grow_with_the_collection(node, client):
 
 def test_keys_keeps_only_its_matches(node, client):
     for first in range(0, 400_000, 10_000):
-        client.call("MSET", *(word for i in range(first, first + 10_000) for word in (b"k:%012d" % i, 1)))
+        keys = [b"k:%012d" % i for i in range(first, first + 10_000)]
+        client.call("MSET", *(word for key in keys for word in (key, 1)))
     with grows_at_most(node, 16 * MIB):
         assert say(client, "KEYS *000000001234") == b"*1\r\n" + bulk(b"k:000000001234")
         count = int(say(client, "CLUSTER COUNTKEYSINSLOT 7")[1:])
@@ -176,8 +180,10 @@ def test_an_answer_shows_one_moment_and_nothing_comes_between_its_pieces(node, c
 def test_a_pipeline_is_sent_before_its_first_large_answer_is_read(client):
     value = os.urandom(MIB)
     client.call("SET", "v", value)
-    answers = ask(client, [("MGET", *["v"] * 12), *[("SET", "w", value)] * 40, *[("MGET", "v", "w")] * 9])
-    assert answers == [b"*12\r\n" + bulk(value) * 12, *[OK] * 40, *[b"*2\r\n" + bulk(value) * 2] * 9]
+    answers = ask(client, [("MGET", *["v"] * 12), *[("SET", "w", value)] * 40,
+                           *[("MGET", "v", "w")] * 9])
+    assert answers == [b"*12\r\n" + bulk(value) * 12, *[OK] * 40,
+                       *[b"*2\r\n" + bulk(value) * 2] * 9]
 
 
 def test_readers_that_have_stopped_hold_little_and_delay_nobody(node, client):
@@ -187,7 +193,8 @@ def test_readers_that_have_stopped_hold_little_and_delay_nobody(node, client):
         for _ in range(60):
             stack.enter_context(begin(node, "GET", "s"))
         assert say(client, "GET t") == bulk(bytes(20 * MIB) + b"x")
-    wait_until(lambda: node.metrics()['kvd_memory_bytes{part="replies"}'] < MIB, "the reads have ended")
+    wait_until(lambda: node.metrics()['kvd_memory_bytes{part="replies"}'] < MIB,
+               "the reads have ended")
 
 
 @pytest.mark.skipif(bool(SANITIZE), reason="it needs the memory limit")
@@ -207,8 +214,9 @@ def test_a_view_that_pins_too_much_ends(node, client):
 
 
 def test_a_node_stops_during_an_answer(tmp_path):
-    with Cluster(tmp_path, nodes=1, options=[WITH_REDIS]) as cluster, cluster.leader().redis() as client:
-        client.call("SETRANGE", "s", 400 * MIB, "x")
+    with Cluster(tmp_path, nodes=1, options=[WITH_REDIS]) as cluster:
+        with cluster.leader().redis() as client:
+            client.call("SETRANGE", "s", 400 * MIB, "x")
         with begin(cluster.leader(), "GET", "s"):
             assert cluster.leader().terminate() == 0
 
@@ -221,7 +229,8 @@ def test_pieces_keep_the_rate_of_their_user(tmp_path):
         switch_on(node, node.admin())
         with node.redis() as client:
             for name in "reader", "syncer":
-                set_user(node.admin(), name, password=PASSWORD, grants=grants(b""), bytes_per_s=rate)
+                set_user(node.admin(), name, password=PASSWORD, grants=grants(b""),
+                         bytes_per_s=rate)
             for i in range(7):
                 node.admin().put(b"k%d" % i, value)
             began = time.monotonic()
