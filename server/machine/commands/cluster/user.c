@@ -61,21 +61,19 @@ int kv_check_rate(uint64_t per_s, struct kv_error *ret_error)
                               KV_RATE_MAX);
 }
 
-/* A user's bound takes the place of the setting work-limit, so it has the same range. */
-static int
-check_work(uint64_t work, const struct kv_machine_settings *settings, struct kv_error *ret_error)
+static int check_work(uint64_t work, struct kv_error *ret_error)
 {
-    const struct kv_setting *limit = kv_settings_find("work-limit");
-    const uint64_t most = kv_settings_max(limit, settings->version);
+    /* A page of a Redis read must fit, or the read would end in the middle of its answer. */
+    enum { WORK_MIN = 10000 };
+    _Static_assert(WORK_MIN > 8 * KV_READ_ELEMENTS, "a read that needs pages leaves the core");
 
-    return work >= limit->min && work <= most
+    return work >= WORK_MIN && work <= KV_LONG_WORK_ELEMENTS_MAX
                ? 0
                : kv_error_set(ret_error,
                               KV_OUT_OF_BOUNDS,
-                              "a user's work is 0, or %" PRIu64 " to %" PRIu64
-                              " elements, not %" PRIu64,
-                              limit->min,
-                              most,
+                              "a user's work is 0, or %d to %u elements, not %" PRIu64,
+                              WORK_MIN,
+                              KV_LONG_WORK_ELEMENTS_MAX,
                               work);
 }
 
@@ -100,7 +98,7 @@ int kv_validate_user_set(const Kv__Request *request,
         status = kv_check_rate(set->work_per_s, ret_error);
     }
     if (status == 0 && set->set_work_case && set->work != 0) {
-        status = check_work(set->work, settings, ret_error);
+        status = check_work(set->work, ret_error);
     }
     if (status == 0 && set->set_redis_rules_case &&
         strlen(set->redis_rules) > KV_REDIS_RULES_BYTES_MAX) {

@@ -14,6 +14,15 @@ static inline uint64_t kv_work_limit(const struct kv_machine *machine)
     return own != 0 && own < most ? own : most;
 }
 
+/* Returns what the running or last command has cost, as kv_machine_effort() does. */
+static inline uint64_t kv_work_effort(const struct kv_machine *machine)
+{
+    enum { WRITTEN_BYTES = 128 }; /* of versions that are as much work as an element */
+
+    return machine->store.work + machine->store.page_bytes / KV_BITMAP_ELEMENT_BYTES +
+           machine->store.written_bytes / WRITTEN_BYTES;
+}
+
 /* Returns the status with which a command of a caller with a bound ends. That is KV_TOO_LARGE if
  * the command has exceeded the bound, also where a part of it has ignored the refusal. */
 int kv_work_check(const struct kv_machine *machine,
