@@ -29,15 +29,45 @@ static struct kv_order_item item_of(const struct kv_order *order, const struct k
     return item;
 }
 
+/* Keeps a reference in place of a copy, unless its value has to be made or read from elsewhere. */
+static struct kv_order_item keep_item(struct kv_order *order, const struct kv_record *record)
+{
+    struct kv_copies *copies = &order->machine->store.copies;
+
+    if (order->by != KV__RANGE_ORDER__ORDER_VALUE ||
+        (record->type == KV_MACHINE_TYPE_STRING && !record->is_large)) {
+        struct kv_order_item item = {.number = item_of(order, record).number};
+
+        if (kv_ref_take_record(copies, record, &item.row)) {
+            return item;
+        }
+    }
+    return item_of(order,
+                   order->n == order->most ? kv_copies_keep(copies, record, &order->slot) : record);
+}
+
+static struct kv_order_item read_item(const struct kv_order *order,
+                                      const struct kv_order_item *item,
+                                      union kv_ref_memory *memory)
+{
+    return item->record ? *item : item_of(order, kv_ref_read_record(item->row, memory));
+}
+
 static bool is_before(const struct kv_order *order,
                       const struct kv_order_item *a,
                       const struct kv_order_item *b)
 {
     int sign = (a->number > b->number) - (a->number < b->number);
 
-    sign = sign ? sign : kv_string_compare(&order->machine->store, &a->value, &b->value);
     if (sign == 0) {
-        return kv_slice_compare(kv_record_key(a->record), kv_record_key(b->record)) < 0;
+        union kv_ref_memory memory[2];
+        const struct kv_order_item x = read_item(order, a, &memory[0]);
+        const struct kv_order_item y = read_item(order, b, &memory[1]);
+
+        sign = kv_string_compare(&order->machine->store, &x.value, &y.value);
+        if (sign == 0) {
+            return kv_slice_compare(kv_record_key(x.record), kv_record_key(y.record)) < 0;
+        }
     }
     return order->descending ? sign > 0 : sign < 0;
 }
@@ -87,11 +117,12 @@ void kv_order_add(struct kv_order *order, const struct kv_record *record)
 {
     struct kv_copies *copies = &order->machine->store.copies;
     const bool is_full = order->n == order->most;
-    struct kv_order_item item =
-        item_of(order, is_full ? kv_copies_keep(copies, record, &order->slot) : record);
+    struct kv_order_item item = keep_item(order, record);
 
     if (order->after.record && !is_before(order, &order->after, &item)) {
-        (void)kv_copies_keep(copies, item.record, &order->slot);
+        if (item.record) {
+            (void)kv_copies_keep(copies, item.record, &order->slot);
+        }
         return;
     }
     if (!is_full) {
@@ -115,4 +146,12 @@ void kv_order_finish(struct kv_order *order)
         sift_down(order, n - 1, order->items[n - 1]);
         order->items[n - 1] = last;
     }
+}
+
+const struct kv_record *kv_order_record(const struct kv_order *order, size_t i)
+{
+    const struct kv_order_item *item = &order->items[i];
+
+    return item->record ? item->record
+                        : kv_ref_copy_record(item->row, &order->machine->store.copies);
 }

@@ -4,12 +4,16 @@
 #define KV_MACHINE_ORDER_H
 
 #include "server/machine/commands/answer.h"
+#include "server/machine/store/pack/ref.h"
 
 struct kv_order_item {
-    const struct kv_record *record;
-    int64_t number;         /* the version or revision that decides; else 0 */
-    struct kv_string value; /* the value that decides; else empty */
-    void *slot;             /* of kv_copies_keep() */
+    const struct kv_record *record; /* NULL: see `row` */
+    int64_t number;                 /* the version or revision that decides; else 0 */
+    union {
+        struct kv_string value; /* the value that decides; else empty */
+        struct kv_ref row;
+    };
+    void *slot; /* of kv_copies_keep() */
 };
 
 /* The caller sets the first four fields, and zeroes the rest. */
@@ -33,5 +37,7 @@ uint64_t kv_order_work(const struct kv_order *order, const struct kv_record *rec
 void kv_order_add(struct kv_order *order, const struct kv_record *record);
 /* Sorts the items. No record may be added afterwards. */
 void kv_order_finish(struct kv_order *order);
+/* Returns the record of an item, which may be a new copy. */
+const struct kv_record *kv_order_record(const struct kv_order *order, size_t i);
 
 #endif

@@ -246,6 +246,17 @@ static bool holds_too_much(struct kv_machine *machine, const struct query *query
     return ends;
 }
 
+/* Gives back the copies since the mark, but for the i-th key of the reply. Returns that. */
+static struct kv_slice keep_only_key(struct kv_machine *machine, size_t mark, size_t i)
+{
+    Kv__KeyValue *kv = machine->kv_pointers[i];
+    const struct kv_slice key =
+        kv_copies_keep_part(&machine->store.copies, mark, kv_slice_of_proto(kv->key));
+
+    kv->key = kv_proto_of_slice(key);
+    return key;
+}
+
 /* Fills machine->kv_pointers (unless count_only) with what the query finds, at least one key when
  * there is any. */
 static struct found collect(struct kv_machine *machine, const struct query *query)
@@ -266,6 +277,7 @@ static struct found collect(struct kv_machine *machine, const struct query *quer
         bool is_wanted = record && passes(query, record);
 
         if (is_outside(query, kv_record_key(newest))) {
+            kv_copies_rewind(copies, mark);
             return found;
         }
         if (kv_store_is_dead(&machine->store, newest)) {
@@ -298,8 +310,7 @@ static struct found collect(struct kv_machine *machine, const struct query *quer
         }
         found.last = kv_record_key(newest);
         if (is_wanted && range->keys_only && !range->count_only) {
-            found.last = kv_copies_keep_part(copies, mark, found.last);
-            machine->kv_pointers[found.n - 1]->key = kv_proto_of_slice(found.last);
+            found.last = keep_only_key(machine, mark, found.n - 1);
         }
         mark = kv_copies_mark(copies);
     }
@@ -390,14 +401,16 @@ static int collect_ordered(struct kv_machine *machine,
     }
     kv_order_finish(&order);
     for (; found->n < order.n; found->n++) {
-        const struct kv_record *record = order.items[found->n].record;
+        const size_t mark = kv_copies_mark(&machine->store.copies);
+        const struct kv_record *record = kv_order_record(&order, found->n);
 
         bytes += wire_cost(query, record);
         if (found->n > 0 && (bytes > query->max_bytes || holds_too_much(machine, query, 0))) {
             break;
         }
         give(machine, query, record, found->n);
-        found->last = kv_record_key(record);
+        found->last =
+            range->keys_only ? keep_only_key(machine, mark, found->n) : kv_record_key(record);
     }
     found->more = order.has_more || found->n < order.n;
     return 0;

@@ -32,6 +32,13 @@ static inline struct kv_ref kv_ref_of(struct kv_slice bytes)
 }
 /* As kv_copies_keep_part(), but it may keep only the place of the bytes. */
 struct kv_ref kv_ref_take(struct kv_copies *copies, size_t mark, struct kv_slice part);
+/* Gives a record back if it is the newest copy, and worth a reference. That names the whole row,
+ * for the two functions below. False: the record stays. */
+bool kv_ref_take_record(struct kv_copies *copies,
+                        const struct kv_record *record,
+                        struct kv_ref *ret_ref);
+const struct kv_record *kv_ref_read_record(struct kv_ref ref, union kv_ref_memory *memory);
+const struct kv_record *kv_ref_copy_record(struct kv_ref ref, struct kv_copies *copies);
 /* Returns the bytes, which may lie in `memory`. */
 struct kv_slice kv_ref_read(struct kv_ref ref, union kv_ref_memory *memory);
 /* Returns the bytes, which may be a copy. */
