@@ -141,10 +141,16 @@ target_link_libraries(kv_lifecycle_client PRIVATE kv)
 add_executable(kv_router_driver integration/shards/router_driver.c)
 target_link_libraries(kv_router_driver PRIVATE kv)
 
+# A state machine that measures the memory of each command.
+add_executable(kv_counted_probe memory/counted_probe.c)
+target_link_libraries(kv_counted_probe PRIVATE kvmachine PkgConfig::PROTOBUF_C PkgConfig::XXHASH)
+target_link_options(kv_counted_probe PRIVATE -Wl,--wrap=kv_held_check,--wrap=kv_store_work,--wrap=kv_store_restore
+                                             -Wl,--wrap=kv_arena_reset,--wrap=kv_pack_extract,--wrap=kv_redis_render)
+
 # What the pytest files run or install. tests/break/run builds only this for them.
 add_custom_target(pytest_programs)
 add_dependencies(pytest_programs kvd kvctl kvbench kv_shared kv_static kv_coordination_play kv_crowd kv_check_history
-                                 kv_lifecycle_client kv_router_driver)
+                                 kv_lifecycle_client kv_router_driver kv_counted_probe)
 
 # One ctest test for a pytest file; its single cases are counted by tests/run from the XML report.
 # Debian's Python, since the modules come from Debian packages. Further arguments: test properties.
@@ -222,6 +228,11 @@ foreach(file ${pytest_files})
     elseif(file MATCHES "/test_redis_memory_limits")
         # It fills two cores for two minutes, and its leader has the default election timeout.
         kv_add_pytest(integration ${file} 600 ${alone})
+    elseif(file MATCHES "/test_counted_all")
+        # Three nodes for each write command, whose leader has the default election timeout.
+        kv_add_pytest(fault ${file} 10800 ${alone})
+    elseif(file MATCHES "/test_counted")
+        kv_add_pytest(fault ${file} 600 ${alone})
     elseif(file MATCHES "/test_soak")
         # Its loads fill two cores, and a follower must still answer a read within 5 s.
         kv_add_pytest(fault ${file} 600 ${alone})

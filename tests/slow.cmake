@@ -20,16 +20,16 @@ set_property(TEST
     integration/redis_types integration/redis_users integration/rejoin integration/released integration/repair_from_set
     integration/running_clients integration/second_region integration/shard_backups integration/shard_commands
     integration/shard_links integration/shard_pubsub integration/short_history integration/silent_leader
-    integration/snapshots integration/stored integration/tls integration/vectors integration/work memory/deletions
-    memory/dynamodb_memory memory/memory memory/resharding memory/sizes memory/soak property/machine_expiry_test
-    property/machine_list_test property/machine_packing_test property/machine_sessions_random_test
-    property/machine_set_test property/machine_snapshot_damage_test property/machine_zset_test
-    property/raft_snapshot_crash_test unit/node_bounds_test unit/node_counts_test unit/node_large_write_test
-    unit/node_lease_test unit/node_snapshots_test unit/node_watch_bounds_test
+    integration/snapshots integration/stored integration/tls integration/vectors integration/work memory/counted
+    memory/deletions memory/dynamodb_memory memory/memory memory/resharding memory/sizes memory/soak
+    property/machine_expiry_test property/machine_list_test property/machine_packing_test
+    property/machine_sessions_random_test property/machine_set_test property/machine_snapshot_damage_test
+    property/machine_zset_test property/raft_snapshot_crash_test unit/node_bounds_test unit/node_counts_test
+    unit/node_large_write_test unit/node_lease_test unit/node_snapshots_test unit/node_watch_bounds_test
     APPEND PROPERTY LABELS slow)
 
 # .ci/run leaves these to .ci/nightly. They need the most data.
 set_property(TEST
     integration/dynamodb_opentofu_clients integration/etcd_large integration/redis_memory_limits integration/redis_rdb
-    integration/redis_sizes integration/released_sizes memory/floods memory/large_commands
+    integration/redis_sizes integration/released_sizes memory/counted_all memory/floods memory/large_commands
     APPEND PROPERTY LABELS slow heavy)

@@ -6,12 +6,19 @@ import struct
 JSON_MARK = 0x6A3D91C000000000  # the flags that a document has in kvd
 
 
+def _remainder(crc: int) -> int:
+    for _ in range(8):
+        crc = crc >> 1 ^ (0x95AC9329AC4BC9B5 if crc & 1 else 0)
+    return crc
+
+
+_REMAINDERS = [_remainder(byte) for byte in range(256)]
+
+
 def crc64(data: bytes) -> int:
     crc = 0
     for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ (0x95AC9329AC4BC9B5 if crc & 1 else 0)
+        crc = crc >> 8 ^ _REMAINDERS[(crc ^ byte) & 0xFF]
     return crc
 
 
