@@ -1,5 +1,6 @@
 /* Ranges: as one reply, and as pieces of a stream, all at one revision. */
 #include "common/math/min_max.h"
+#include "server/machine/commands/cluster/work.h"
 #include "server/machine/commands/command.h"
 
 #include "common/assert.h"
@@ -534,8 +535,7 @@ answer_range(struct kv_machine *machine, const Kv__Range *range, struct kv_answe
         .max_keys = range->limit ? range->limit : UINT64_MAX,
         .max_bytes =
             machine->settings.reply_bytes - kv_min_u64(machine->settings.reply_bytes / 2, 4096),
-        .max_visits =
-            range->count_only ? machine->settings.work_elements : kv_page_elements(machine),
+        .max_visits = range->count_only ? kv_work_limit(machine) : kv_page_elements(machine),
     };
     struct found found = {0};
     uint64_t total = 0;
@@ -631,11 +631,7 @@ int kv_machine_range_piece(struct kv_machine *machine,
 {
     struct kv_answer answer = {0};
     struct kv_bounds bounds;
-    struct query query = {.range = range,
-                          .bounds = &bounds,
-                          .max_bytes = max_bytes,
-                          .max_visits =
-                              stream->max_visits ? stream->max_visits : kv_page_elements(machine)};
+    struct query query = {.range = range, .bounds = &bounds, .max_bytes = max_bytes};
     Kv__RangeResult result;
     struct found found;
     int status;
@@ -659,7 +655,12 @@ int kv_machine_range_piece(struct kv_machine *machine,
     machine->store.is_read = true;
     kv_caller_open(machine, stream->identity, &machine->caller);
     query.readable = range->permitted_only ? kv_caller_readable(&machine->caller) : NULL;
+    query.max_visits = stream->max_visits ? kv_min_u64(stream->max_visits, kv_work_limit(machine))
+                                          : kv_page_elements(machine);
     found = collect(machine, &query);
+    if (machine->caller.has_work_rate) {
+        kv_work_report(machine, found.visits, false);
+    }
     kv_caller_close(&machine->caller);
     note_next_page(machine, &query, &found, stream->revision);
     fill_result(machine, &query, &found, stream->revision, &result);
