@@ -5,7 +5,7 @@
 set_property(TEST
     fault/cluster_restart fault/full_disk fault/leader_leases fault/leases fault/libkv_failover fault/libkv_follow
     fault/libkv_secured fault/stream_readers fault/topic_streams fault/turns fault/watchers integration/alerts
-    integration/all_or_nothing integration/answers
+    integration/all_or_nothing integration/answers integration/answers_in_pieces
     integration/backup_folder integration/backup_follow integration/bad_input integration/configure
     integration/console integration/crash_loop integration/dynamodb_cluster integration/dynamodb_expressions
     integration/dynamodb_http integration/dynamodb_partiql integration/dynamodb_storage integration/dynamodb_users
