@@ -354,8 +354,9 @@ bool kv_node_memory_turn(struct kv_node *node)
     if (node->dead || kv_node_is_paused(node)) {
         return !node->dead;
     }
-    /* Packing frees most of what a defragmentation would move. */
-    has_more = kv_node_packing_turn(node) || kv_machine_defragment(node->machine, KV_DEFRAG_WORK);
+    /* Packing, or a flush, frees most of what a defragmentation would move. */
+    has_more = kv_node_packing_turn(node) || (!kv_machine_is_flushing(node->machine) &&
+                                              kv_machine_defragment(node->machine, KV_DEFRAG_WORK));
     kv_machine_memory_get(node->machine, &memory);
     /* Otherwise only entries free it, and a node without any request or subscription. */
     if (memory.bytes > kv_budget_store_share() / 2 &&

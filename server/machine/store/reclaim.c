@@ -114,7 +114,8 @@ static void prefetch_events(struct kv_store *store, struct kv_record *const *rec
             keys[n_keys++] = kv_record_key(record);
         }
     }
-    kv_tree_prefetch_many(&store->tree, keys, n_keys);
+    /* The tombstones of a range lie in the leaf of the last removal. */
+    kv_tree_prefetch_many(&store->tree, keys, store->tree.is_run ? 0 : n_keys);
     kv_tree_prefetch_many(&store->elements, elements, n_elements);
 }
 

@@ -385,6 +385,10 @@ KV_FLAT struct kv_record *kv_tree_put(struct kv_tree *tree, struct kv_record *re
     leaf = own_path(tree, kv_leaf_is_packed(leaf_of(&tree->path), at));
     former = kv_leaf_replace(tree, leaf, at, record);
     add_live(tree, (int64_t)former->tombstone - (int64_t)record->tombstone);
+    /* The deletion of a range continues with the next record. */
+    if (record->tombstone) {
+        tree->path.steps[tree->path.depth - 1].at++;
+    }
     return former;
 }
 
