@@ -289,7 +289,7 @@ int kv_run_delete(struct kv_machine *machine, const Kv__Request *request, struct
 
     kv__delete_result__init(&answer->result.delete_);
     if (kv_flush_takes(machine, request)) {
-        answer->result.delete_.in_progress = kv_flush_run(&machine->store, command);
+        answer->result.delete_.in_progress = kv_flush_run(machine, command);
     } else if (!command->only_asks) {
         status = delete_at_once(machine, command, answer);
     }

@@ -185,7 +185,7 @@ void kv_machine_expire(struct kv_machine *machine, size_t max_pieces)
     }
     machine->expired = true;
     machine->expired_ms = passed_ms;
-    machine->has_backlog = false;
+    machine->has_backlog = kv_machine_is_flushing(machine);
     if (expire_next(machine, left)) {
         KV_REACHED("expiry-in-pieces");
         machine->has_backlog = kv_machine_version(machine) >= 11;
@@ -254,6 +254,7 @@ static int expire_due(struct kv_machine *machine, struct kv_record *record)
         finish_revision(machine);
         kv_fiber_step_by(KV_EXPIRE_PIECES);
     }
+    machine->has_backlog |= kv_machine_is_flushing(machine);
     return 1;
 }
 
@@ -281,15 +282,14 @@ void kv_machine_expire_named(struct kv_machine *machine, const Kv__Request *requ
         check_call_of_read(machine, request);
         return;
     }
-    if ((!machine->has_backlog && store->flushed.n == 0) || store->backlog.is_too_large ||
-        kv_flush_takes(machine, request)) {
+    if (!machine->has_backlog || store->backlog.is_too_large || kv_flush_takes(machine, request)) {
         return;
     }
     /* The removals need no right of the command, and are not among its versions. */
     store->cover.is_checked = false;
     store->writer = KV_WRITER_NONE;
     kv_flush_remove_named(machine, request);
-    if (machine->has_backlog && !store->backlog.is_too_large) {
+    if (!store->backlog.is_too_large) {
         (void)kv_due_visit(machine, request, machine->expired_ms, expire_due);
     }
     store->cover.is_checked = is_checked;
@@ -301,14 +301,12 @@ void kv_machine_expire_named(struct kv_machine *machine, const Kv__Request *requ
 
 void kv_machine_expire_key(struct kv_machine *machine, struct kv_slice key)
 {
-    struct kv_record *record = machine->has_backlog || machine->store.flushed.n > 0
-                                   ? kv_store_peek(&machine->store, key)
-                                   : NULL;
+    struct kv_record *record = machine->has_backlog ? kv_store_peek(&machine->store, key) : NULL;
 
     if (kv_flush_has(&machine->store, record)) {
         kv_flush_remove(machine, record);
         finish_revision(machine);
-    } else if (machine->has_backlog && kv_due_is_key(machine, record, machine->expired_ms)) {
+    } else if (kv_due_is_key(machine, record, machine->expired_ms)) {
         expire_record(machine, record);
         finish_revision(machine);
     }

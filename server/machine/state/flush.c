@@ -99,8 +99,9 @@ static void list_range(struct kv_store *store, const struct kv_bounds *bounds)
     kv_flushed_add(flushed, store->revision, bounds->start, bounds->end);
 }
 
-bool kv_flush_run(struct kv_store *store, const Kv__Delete *command)
+bool kv_flush_run(struct kv_machine *machine, const Kv__Delete *command)
 {
+    struct kv_store *store = &machine->store;
     struct kv_bounds bounds;
     Kv__KeyRange part;
     bool is_listed = false;
@@ -111,6 +112,7 @@ bool kv_flush_run(struct kv_store *store, const Kv__Delete *command)
         if (!command->only_asks && kv_walk_count(store, command->ranges[i]) > 0) {
             KV_REACHED("flush-gradual");
             list_range(store, &bounds);
+            machine->has_backlog = true;
         }
         for (size_t at = 0; at < store->flushed.n; at++) {
             is_listed = is_listed || intersect(&store->flushed.all[at], &bounds, &part);

@@ -32,7 +32,7 @@ static inline bool kv_flush_has(const struct kv_store *store, const struct kv_re
  * request of the log that is running. It then changes no key itself. */
 bool kv_flush_takes(const struct kv_machine *machine, const Kv__Request *request);
 /* Runs such a request. Returns whether a range of it is still listed. */
-bool kv_flush_run(struct kv_store *store, const Kv__Delete *command);
+bool kv_flush_run(struct kv_machine *machine, const Kv__Delete *command);
 /* KV_BUSY while a range is listed (G3). */
 int kv_flush_check_idle(const struct kv_store *store, struct kv_error *ret_error) KV_MUST_CHECK;
 

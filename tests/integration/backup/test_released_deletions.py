@@ -77,7 +77,8 @@ def state_of(cluster, backup):
     wait_until(lambda: leader.call(snapshot_now=kv.SnapshotNow(), deadline_ms=60000).code == kv.OK,
                "a snapshot", 120)
     backups.save(leader.endpoint(), backup)
-    return re.search(r"loaded: (.*)", backups.run(KVD, "inspect", "snapshot", backup, "--load")[0])[1]
+    output, _ = backups.run(KVD, "inspect", "snapshot", backup, "--load")
+    return re.search(r"loaded: (.*)", output)[1]
 
 
 @pytest.mark.parametrize("delete, n_nodes", [(flush, 1)] + [(deletion_by_range, 3)] * IS_LONG)

@@ -580,8 +580,7 @@ void kv_wait_serve(struct kv_machine *machine)
            (queue = kv_waiters_ready(&machine->waiters))) {
         const bool is_stream = queue->type == KV__TYPE__TYPE_STREAM;
 
-        if ((machine->has_backlog || kv_machine_is_flushing(machine)) &&
-            kv_wait_is_due(&machine->store, queue)) {
+        if (machine->has_backlog && kv_wait_is_due(&machine->store, queue)) {
             kv_machine_expire_key(machine, kv_waiters_queue_key(queue));
         }
         if (kv_wait_is_due(&machine->store, queue)) {

@@ -1,4 +1,4 @@
-"""A FLUSHALL of many keys is gradual: it takes effect at once, and later entries remove the keys."""
+"""A large FLUSHALL is gradual: it takes effect at once, and later entries remove the keys."""
 
 import contextlib
 

@@ -320,6 +320,24 @@ static void a_flush_reports_its_progress_and_keeps_its_history(void **state)
     assert_int_equal(slow.reply->count->count, 20);
 }
 
+static void a_flush_ends_its_keys_for_the_rest_of_its_entry(void **state)
+{
+    Kv__Request *flush = request_of("delete { ranges { special: 3 } gradual: 1 }");
+    Kv__Request *add = request_of("counter_add { key: 'a/0019' delta: 1 }");
+    struct machine_rig *rig = &slow.rig;
+
+    (void)state;
+    put_keys(&slow, "a/", 20, "");
+    assert_int_equal(
+        kv_machine_begin(rig->machine, ++rig->log_index, rig->version, rig->cluster_time_ms), 0);
+    assert_true(kv_machine_execute(rig->machine, flush, NULL, NULL));
+    assert_true(kv_machine_execute(rig->machine, add, keep_reply, &slow));
+    kv_machine_end(rig->machine);
+    assert_int_equal(slow.reply->counter_add->value, 1);
+    kv__request__free_unpacked(flush, NULL);
+    kv__request__free_unpacked(add, NULL);
+}
+
 static void a_transaction_deletes_at_once(void **state)
 {
     (void)state;
@@ -441,6 +459,7 @@ int main(void)
         cmocka_unit_test(no_command_sees_the_backlog),
         CASE(a_limit_counts_keys_that_are_named_twice),
         CASE(a_flush_reports_its_progress_and_keeps_its_history),
+        CASE(a_flush_ends_its_keys_for_the_rest_of_its_entry),
         CASE(a_transaction_deletes_at_once),
         CASE(a_waiter_does_not_revive_its_flushed_destination),
         CASE(an_expiring_field_does_not_revive_its_flushed_hash),
