@@ -174,6 +174,7 @@ enum kv_command_flags {
     X(limiter_acquire, LIMITER_ACQUIRE, WRITE, KV_IN_TXN | KV_GROWS, WRITES)         \
     /* transactions and history */                                                   \
     X(txn, TXN, TXN, KV_IN_TXN, OWN)                                                 \
+    X(stage, STAGE, WRITE, KV_GROWS, OWN)                                            \
     X(compact, COMPACT, WRITE, 0, OWN)                                               \
     X(key_history, KEY_HISTORY, READ, KV_IN_TXN, READS)                              \
     X(digest, DIGEST, READ, 0, OWN)                                                  \

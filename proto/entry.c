@@ -107,18 +107,19 @@ KV_INLINE int kv_entry_read_request(struct kv_entry_reader *reader, struct kv_sl
 
 enum { BLOCK_BYTES = KV_MIB, BLOCK_STEPS = BLOCK_BYTES / 64 };
 
-/* `scratch` has room for the worst case of one block. */
+/* `scratch` has room for the worst case of one block. False: no memory, or they fit no entry. */
 static bool
 compress_blocks(struct kv_slice raw, char *scratch, struct kv_arena *arena, Kv__Txn *ret_txn)
 {
-    for (size_t at = 0; at < raw.size; at += BLOCK_BYTES) {
+    for (size_t at = 0, sum = 0; at < raw.size; at += BLOCK_BYTES) {
         const int size = LZ4_compress_default((const char *)raw.data + at,
                                               scratch,
                                               (int)kv_min_size(raw.size - at, BLOCK_BYTES),
                                               LZ4_COMPRESSBOUND(BLOCK_BYTES));
         uint8_t *block = kv_arena_copy(arena, scratch, (size_t)size);
 
-        if (!block) {
+        sum += (size_t)size;
+        if (!block || sum > KV_PACKED_WRITE_BYTES_MAX) {
             return false;
         }
         ret_txn->compressed[ret_txn->n_compressed++] = (ProtobufCBinaryData){(size_t)size, block};

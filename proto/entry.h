@@ -40,4 +40,15 @@ static inline bool kv_entry_is_compressed(const Kv__Request *request)
  * or there is no memory. */
 Kv__Request *kv_entry_expand(const Kv__Request *request, struct kv_arena *arena);
 
+/* Of a packed write that fits an entry with the entry's head. */
+#define KV_PACKED_WRITE_BYTES_MAX ((KV_REQUEST_BYTES_MAX + KV_ENTRY_BYTES_MAX) / 2)
+
+/* The packed form of a write that spans entries (docs/internals/staging.md). */
+struct kv_staged_request {
+    const struct kv_slice *parts; /* one after the other; none is empty */
+    uint64_t size;
+    struct kv_slice key; /* the first that it writes, or empty */
+    size_t prefix_size;  /* of that key: all keys that it writes begin so */
+};
+
 #endif

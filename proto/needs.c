@@ -108,6 +108,15 @@ size_t kv_database_ranges(uint32_t database, Kv__KeyRange ret_ranges[KV_DATABASE
 
 /* ---------------------------------------------------------------- the rules OWN */
 
+/* RUN checks the staged request itself. OPEN keeps a user who may not write from taking the room.
+ */
+static void needs_stage(struct walk *walk, const Kv__Request *request)
+{
+    if (request->stage->key.len > 0) {
+        need_key(walk, request->stage->key, WRITE);
+    }
+}
+
 static void needs_put(struct walk *walk, const Kv__Request *request)
 {
     const Kv__Put *put = request->put;

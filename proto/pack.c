@@ -255,7 +255,7 @@ INLINED bool put_field(struct writer *writer,
 
 /* The oneof of a request or a reply follows so many fields. Its members are messages at one place,
  * and no field follows them. */
-enum { REQUEST_FIELDS = 7, REPLY_FIELDS = 5 };
+enum { REQUEST_FIELDS = 8, REPLY_FIELDS = 5 };
 
 /* Returns false for a message that is left to protobuf-c. */
 INLINED bool put_fields(struct writer *writer,

@@ -172,6 +172,7 @@ void kv_machine_check_invariants(const struct kv_machine *machine)
     kv_zones_check_invariants(&machine->store.past.zones);
     kv_sessions_check_invariants(&machine->sessions);
     kv_waiters_check_invariants(&machine->waiters);
+    kv_stagings_check_invariants(&machine->stagings);
     kv_topics_check_invariants(&machine->topics, machine->store.revision);
     check_waiters(machine);
     kv_subscribers_check_invariants(&machine->subscribers);

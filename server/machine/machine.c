@@ -5,7 +5,7 @@
 #include "common/inline.h"
 #include "common/math/min_max.h"
 #include "proto/entry.h"
-#include "server/machine/commands/command.h"
+#include "server/machine/commands/cluster/stage.h"
 #include "server/machine/state/flush.h"
 #include "server/machine/state/hidden.h"
 #include "server/machine/state/retention.h"
@@ -67,6 +67,7 @@ int kv_machine_begin(struct kv_machine *machine,
     machine->store.dropped_bytes = 0;
     kv_wait_expire(machine);
     kv_session_expire(machine);
+    kv_stagings_expire(&machine->stagings, machine->cluster_time_ms);
     kv_topics_begin_entry(&machine->topics);
     kv_topics_expire(&machine->topics, machine->cluster_time_ms, machine->settings.topic_age_ms);
     return 0;
@@ -99,7 +100,7 @@ KV_INLINE bool kv_machine_execute(struct kv_machine *machine,
         answered = kv_execute_stamped(machine, request, fn, arg);
         machine->answering = NULL;
     } else {
-        (void)kv_machine_answer(machine, request, KV_COMMAND_WRITE, fn, arg);
+        kv_machine_write(machine, request, fn, arg);
     }
     kv_caller_close(&machine->caller);
     machine->store.backlog.request = NULL;
@@ -221,6 +222,12 @@ void kv_machine_on_wake(struct kv_machine *machine, kv_machine_wake_fn fn, void 
     machine->wake_arg = arg;
 }
 
+void kv_machine_on_unkept_reply(struct kv_machine *machine, kv_machine_unkept_fn fn, void *arg)
+{
+    machine->on_unkept_reply = fn;
+    machine->on_unkept_reply_arg = arg;
+}
+
 void *kv_machine_tag_waiter(struct kv_machine *machine, const Kv__SessionStamp *stamp, void *tag)
 {
     struct kv_waiter *waiter =
@@ -250,6 +257,7 @@ int64_t kv_machine_next_due_ms(const struct kv_machine *machine)
     const int64_t topics_ms =
         kv_topics_next_due_ms(&machine->topics, machine->settings.topic_age_ms);
     const int64_t history_ms = kv_retention_due_ms(machine);
+    const int64_t staged_ms = kv_stagings_next_due_ms(&machine->stagings);
     int64_t due_ms = kv_sessions_next_due_ms(&machine->sessions);
     int64_t lease_due_ms = kv_machine_next_lease_due_ms(machine);
     int64_t key_due_ms;
@@ -268,6 +276,7 @@ int64_t kv_machine_next_due_ms(const struct kv_machine *machine)
         due_ms = (int64_t)kv_min_u64((uint64_t)due_ms,
                                      (uint64_t)machine->cluster_time_ms + EVICT_PAUSE_MS);
     }
+    due_ms = staged_ms < due_ms ? staged_ms : due_ms;
     due_ms = topics_ms < due_ms ? topics_ms : due_ms;
     due_ms = history_ms < due_ms ? history_ms : due_ms;
     if (waiter && waiter->due.deadline_ms < due_ms) {
@@ -352,6 +361,7 @@ void kv_machine_stats(const struct kv_machine *machine, struct kv_machine_stats 
         .used_bytes = kv_machine_used_bytes(machine),
         .sessions = machine->sessions.n,
         .session_bytes = machine->sessions.bytes,
+        .staged_bytes = machine->stagings.reserved_bytes,
         .waiters = machine->waiters.n,
         .leases = machine->leases.heap.n,
         .expiring = kv_deadlines_count(&machine->store),

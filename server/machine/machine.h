@@ -57,6 +57,10 @@ uint64_t kv_machine_effort(const struct kv_machine *machine);
  * tag: as given to kv_machine_tag_waiter(). */
 typedef void (*kv_machine_wake_fn)(void *arg, void *tag, Kv__Reply *reply);
 void kv_machine_on_wake(struct kv_machine *machine, kv_machine_wake_fn fn, void *arg);
+/* Gets the reply of a stamped write of a Redis client, if kv_machine_execute() has no function for
+ * it and its session cannot keep it. No retry can get that reply. */
+typedef void (*kv_machine_unkept_fn)(void *arg, const Kv__SessionStamp *stamp, Kv__Reply *reply);
+void kv_machine_on_unkept_reply(struct kv_machine *machine, kv_machine_unkept_fn fn, void *arg);
 /* Whom to tell of the sequence that waits; NULL: nobody. Not of the state: another machine made of
  * it has no tags. Returns who was to be told so far. */
 void *kv_machine_tag_waiter(struct kv_machine *machine, const Kv__SessionStamp *stamp, void *tag);
@@ -110,6 +114,7 @@ struct kv_machine_stats {
     uint64_t versions;   /* superseded values that reads can see */
     uint64_t used_bytes; /* what counts against the data limit */
     uint64_t sessions;
+    uint64_t staged_bytes;       /* reserved for writes that span entries */
     uint64_t session_bytes;      /* sessions and the answers that they keep */
     uint64_t waiters;            /* pops that wait */
     uint64_t leases;             /* also those that ended and still have keys */

@@ -121,6 +121,9 @@ int kv_decode_request(struct kv_arena *arena,
     if (ret_request->request->identity != 0) {
         ret_request->status = kv_error_set(
             &ret_request->error, KV_INVALID, "the field identity is the server's: log in instead");
+    } else if (ret_request->request->reply_mib != 0) {
+        ret_request->status = kv_error_set(
+            &ret_request->error, KV_INVALID, "the field reply_mib is the server's: read in pages");
     }
     return 0;
 }

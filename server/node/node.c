@@ -288,6 +288,7 @@ int kv_node_open(const struct kv_node_options *options,
         status = kv_error_set(ret_error, status, "no memory for the node");
     } else {
         kv_machine_on_wake(node->machine, kv_node_woken, node);
+        kv_machine_on_unkept_reply(node->machine, kv_node_take_unkept_reply, node);
         kv_machine_on_publish(node->machine, kv_topic_published, node);
         kv_channels_attach(node);
         kv_machine_on_trial(node->machine, kv_node_note_trial, node);
@@ -332,6 +333,7 @@ void kv_node_close(struct kv_node *node)
                          "the server is closing");
         }
     }
+    kv_staging_close(node);
     kv_node_greet_close(node);
     kv_counts_deinit(node);
     kv_pubsub_deinit(node);
@@ -596,6 +598,7 @@ void kv_node_turn(struct kv_node *node)
         serve_from_state(node);
     }
     kv_node_expire(node);
+    kv_staging_turn(node);
     kv_node_flush_replies(node);
     tend_machine(node);
     trim_reply_buffer(node);
@@ -729,6 +732,7 @@ void kv_node_status_get(struct kv_node *node, struct kv_node_status *ret_status)
     ret_status->history_versions = stats.versions;
     ret_status->sessions = stats.sessions;
     ret_status->session_bytes = stats.session_bytes;
+    ret_status->staged_bytes = stats.staged_bytes;
     ret_status->waiters = stats.waiters;
     ret_status->leases = stats.leases;
     ret_status->expiring = stats.expiring;

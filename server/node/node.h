@@ -28,6 +28,7 @@ struct Kv__Vitals;
 struct kv_link_call;
 struct kv_node;
 struct kv_shard_table;
+struct kv_staged_request;
 
 struct kv_subscription;
 
@@ -100,6 +101,9 @@ struct kv_op {
     const Kv__Request *request;
     struct kv_slice bytes; /* the request as it was sent: what the log holds; the node empties that
                               of a subscription when it takes it */
+    /* Not NULL: `bytes` do not go into the log. The write does not wait, and may be an operation
+     * of a transaction. It keeps no order with the other writes of its listener. */
+    const struct kv_staged_request *staged;
     enum kv_command_class cls;
     const struct kv_gate *gate; /* the part that needs a version of the machine; NULL: none does */
     uint64_t deadline_ns;       /* on the clock of kv_env; UINT64_MAX: none */
@@ -258,6 +262,7 @@ struct kv_node_options {
     uint64_t room_history_bytes; /* less history is kept on a short disk */
     size_t entry_cache_bytes;
     uint64_t state_hash_entries; /* between two comparisons of states */
+    size_t piece_bytes;          /* of a staged write */
     uint64_t large_elements;     /* of a write that waits as a large one */
     uint64_t read_elements;      /* that a read may touch on the core */
     uint64_t apply_slice_effort; /* kv_machine_effort() of a turn's part of an entry; 0: by time */
@@ -315,6 +320,7 @@ bool kv_node_limit_tracking(struct kv_node *node, uint64_t n_max);
 struct kv_node_report {
     struct kv_op op;       /* first */
     struct kv_arena arena; /* of the op's request and bytes, and of the reply */
+    struct kv_op *client;  /* not NULL: this op ends with the same reply */
     bool keeps_reply;
     struct kv_slice reply; /* packed, when the op has ended; data NULL: no memory */
 };
@@ -418,8 +424,9 @@ struct kv_node_status {
     int64_t restored_revision; /* as in HelloReply */
     uint64_t keys, data_bytes, history_bytes, used_bytes, history_versions;
     uint64_t sessions, session_bytes; /* with the answers that they keep */
-    uint64_t waiters;                 /* pops that wait */
-    uint64_t leases;                  /* also those that ended and still have keys */
+    uint64_t staged_bytes;
+    uint64_t waiters;          /* pops that wait */
+    uint64_t leases;           /* also those that ended and still have keys */
     uint64_t expiring, leased; /* keys with a time of their own, or fields that have; of leases */
     uint64_t cache_keys, evictions;
     struct kv_keyspace_counts keyspace;

@@ -14,6 +14,7 @@
 #include "server/node/shards/link.h"
 #include "server/node/shards/pubsub/pubsub.h"
 #include "server/node/shards/shards.h"
+#include "server/node/staging/staging.h"
 #include "server/node/subscriptions/channel.h"
 #include "server/node/subscriptions/subscription.h"
 #include "server/node/subscriptions/topic.h"
@@ -237,8 +238,9 @@ struct kv_node {
     struct kv_apply_slice slice;
     struct kv_fiber *fiber;
 
-    struct kv_op **forwards; /* KV_FORWARD_MAX slots by id */
-    uint64_t forward_next;   /* id of the next forwarded command */
+    struct kv_dlist transfers; /* of staged writes */
+    struct kv_op **forwards;   /* KV_FORWARD_MAX slots by id */
+    uint64_t forward_next;     /* id of the next forwarded command */
 
     uint64_t read_batch_number;
     size_t n_read_batches;
@@ -429,6 +431,9 @@ bool kv_node_waits_for_leader(struct kv_node *node, const struct kv_op *op, unsi
 void kv_node_repeats_follow(struct kv_node *node);
 /* It led, and the next leader has not shown yet what of its log stays: what came later waits. */
 bool kv_node_has_undecided(const struct kv_node *node);
+
+/* The machine's function for a reply that no retry can get. */
+void kv_node_take_unkept_reply(void *arg, const Kv__SessionStamp *stamp, Kv__Reply *reply);
 
 /* node_clock.c */
 int64_t kv_node_cluster_time_ms(const struct kv_node *node);

@@ -144,6 +144,9 @@ KV_INLINE void kv_node_forget_places(struct kv_node *node, struct kv_op *op)
     if (op->state == KV_OP_WAITING) {
         (void)kv_machine_tag_waiter(node->machine, op->request->session, NULL);
     }
+    if (op->state == KV_OP_STAGED) {
+        kv_staging_forget(node, op);
+    }
     if (op->state == KV_OP_RELAYED) {
         kv_relay_forget(node, op);
     }
@@ -221,6 +224,8 @@ void kv_node_finish_packed(struct kv_node *node, struct kv_op *op, struct kv_sli
         kv_node_remote_reply(node, op, reply);
     } else if (!op->is_report) {
         node->options.ops->reply_packed(node->options.arg, op, reply);
+    } else if (report_of(op)->client) {
+        kv_node_finish_packed(node, report_of(op)->client, reply);
     } else if (report_of(op)->keeps_reply) {
         report_of(op)->reply =
             kv_slice_of(kv_arena_copy(&report_of(op)->arena, reply.data, reply.size), reply.size);
@@ -255,6 +260,8 @@ void kv_node_finish(struct kv_node *node, struct kv_op *op, Kv__Reply *reply)
         kv_node_release(node, op);
         if (!op->is_report) {
             node->options.ops->reply(node->options.arg, op, reply);
+        } else if (report_of(op)->client) {
+            kv_node_finish(node, report_of(op)->client, reply);
         } else if (report_of(op)->keeps_reply) {
             report_of(op)->reply = kv_proto_pack_in(&report_of(op)->arena, &reply->base);
         }
@@ -264,7 +271,8 @@ void kv_node_finish(struct kv_node *node, struct kv_op *op, Kv__Reply *reply)
     kv_buf_clear(&node->reply_buf);
     p = kv_buf_reserve(&node->reply_buf, size);
     if (!p) {
-        /* An empty reply would read as OK: the other node's client waits out its deadline. */
+        /* An empty reply would read as OK. The other node computes a reply above a frame itself.
+         * After a lack of memory its client waits out the deadline. */
         kv_node_release(node, op);
         kv_node_remote_end(node, op);
         return;
@@ -455,7 +463,7 @@ static void give_up(struct kv_node *node, struct kv_op *op)
 static void end_cancelled(struct kv_node *node, struct kv_op *op)
 {
     if (op->state == KV_OP_PROPOSED || op->state == KV_OP_FORWARDED || op->state == KV_OP_WAITING ||
-        op->state == KV_OP_RELAYED) {
+        op->state == KV_OP_RELAYED || op->state == KV_OP_STAGED) {
         kv_node_fail(node, op, KV_DEADLINE, "canceled while under way; it may still be done");
     } else if (kv_command_is_stream(op->cls)) {
         Kv__StreamItem item = KV__STREAM_ITEM__INIT;
@@ -581,7 +589,7 @@ void kv_node_fail_all_unfit(struct kv_node *node)
                         ? "the data directory of this node is gone"
                         : "the state of this node differs from the other nodes': what it would "
                           "answer is not to be trusted");
-            } else if (state != KV_OP_FORWARDED && !is_in_use(node, op)) {
+            } else if (state != KV_OP_FORWARDED && state != KV_OP_STAGED && !is_in_use(node, op)) {
                 kv_node_fail_unfit(node, op);
             }
             op = next;

@@ -55,6 +55,27 @@ void kv_node_repeats_follow(struct kv_node *node)
     }
 }
 
+/* Each node computes the reply of each write. So the node of the client has a large reply without
+ * the leader, which may have died, and which sends none above a frame. */
+void kv_node_take_unkept_reply(void *arg, const Kv__SessionStamp *stamp, Kv__Reply *reply)
+{
+    static const enum kv_op_state unanswered[] = {KV_OP_FORWARDED, KV_OP_QUEUED, KV_OP_PROPOSED};
+    struct kv_node *node = arg;
+
+    for (size_t i = 0; i < sizeof unanswered / sizeof unanswered[0]; i++) {
+        for (struct kv_op *op = node->lists[unanswered[i]].first; op; op = op->next) {
+            const Kv__SessionStamp *own = op->request->session;
+
+            if (op->repeats && own && own->session_id == stamp->session_id &&
+                own->sequence == stamp->sequence && node->unfit_index == 0 && !node->dead) {
+                /* unreached: only the Redis port sets by_redis, see test_redis_drain */
+                kv_node_finish(node, op, reply);
+                return;
+            }
+        }
+    }
+}
+
 bool kv_node_has_undecided(const struct kv_node *node)
 {
     for (const struct kv_op *op = node->lists[KV_OP_PROPOSED].first; op; op = op->next) {

@@ -390,6 +390,7 @@ void kv_node_replace_machine(struct kv_node *node, struct kv_machine *machine)
     node->saving_revision = node->saved_revision = kv_machine_revision(machine);
     node->applying.index = 0;
     kv_machine_on_wake(node->machine, kv_node_woken, node);
+    kv_machine_on_unkept_reply(node->machine, kv_node_take_unkept_reply, node);
     kv_machine_on_trial(node->machine, kv_node_note_trial, node);
     kv_machine_on_publish(node->machine, kv_topic_published, node);
     kv_machine_observe_scripts(node->machine, node->options.script_observer, 0);

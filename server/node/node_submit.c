@@ -31,6 +31,8 @@ static const char *misuse_of(const struct kv_op *op)
         return is_of_node ? NULL : "history_hold is for the nodes alone: watch the keys";
     case KV__REQUEST__COMMAND_SUBSCRIBERS_SET:
         return is_of_node ? NULL : "subscribers_set is for the nodes alone: subscribe";
+    case KV__REQUEST__COMMAND_STAGE:
+        return is_of_node ? NULL : "stage is for the nodes alone: send the write";
     case KV__REQUEST__COMMAND_RESTORED:
         return "restored is for `kvd restore` alone";
     default:
@@ -135,6 +137,10 @@ KV_INLINE void kv_node_dispatch(struct kv_node *node, struct kv_op *op)
     }
     switch (op->cls) {
     case KV_COMMAND_WRITE:
+        if (op->staged) {
+            kv_staging_begin(node, op);
+            return;
+        }
         if (kv_node_shards_screen(&node->shards) && !kv_node_screen_write(node, op)) {
             return;
         }

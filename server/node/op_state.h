@@ -13,6 +13,7 @@ enum kv_op_state {
     KV_OP_GATED,     /* needs a version of the machine that may be active already */
     KV_OP_HELD,      /* waits for an incoming slot, up to the time in its index */
     KV_OP_FORWARDED, /* sent to the leader; also in the forward table */
+    KV_OP_STAGED,    /* a write whose pieces go as reports (staging/staging.h) */
     KV_OP_READ,      /* a read that waits for the next request for an index */
     KV_OP_ASKED,     /* its index is being asked for */
     KV_OP_INDEXED,   /* waits until its index is applied */

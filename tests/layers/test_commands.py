@@ -19,6 +19,7 @@ OF_LIBKV = {
     "session_park",
     "cache_use",
     "history_hold",
+    "stage",
     "subscribers_set",
     "restored",
 }

@@ -17,6 +17,7 @@ NOT_FOR_PROGRAMS = {
     "session_park": "nodes alone send it",
     "cache_use": "nodes alone send it",
     "history_hold": "nodes alone send it",
+    "stage": "nodes alone send it",
     "subscribers_set": "nodes alone send it",
     "subscribers": "it counts only clients of Redis",
     "database_swap": "only clients of Redis know databases",

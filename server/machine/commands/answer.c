@@ -47,7 +47,7 @@ uint64_t kv_page_elements(const struct kv_machine *machine)
 
 uint64_t kv_reply_room(const struct kv_machine *machine)
 {
-    uint64_t bytes = machine->settings.reply_bytes;
+    uint64_t bytes = kv_max_u64(machine->settings.reply_bytes, machine->long_reply_bytes);
 
     return bytes - (bytes / 2 < 4096 ? bytes / 2 : 4096);
 }
@@ -58,6 +58,15 @@ int kv_reply_too_large(const struct kv_machine *machine,
 {
     answer->refusal.hint.limit = (char *)(uintptr_t) "reply-limit";
     answer->refusal.hint.limit_value = machine->settings.reply_bytes;
+    if (machine->long_reply_bytes > machine->settings.reply_bytes) {
+        answer->refusal.hint.limit_value = machine->long_reply_bytes;
+        return kv_error_set(&answer->refusal.error,
+                            KV_TOO_LARGE,
+                            "the reply would have more than the %" PRIu64
+                            " bytes that the node can hold for a write: %s",
+                            machine->long_reply_bytes,
+                            advice);
+    }
     return kv_error_set(
         &answer->refusal.error,
         KV_TOO_LARGE,
@@ -468,6 +477,15 @@ static void start_command(struct kv_machine *machine, enum kv_command_class cls)
     machine->may_overdraw = false;
 }
 
+/* An operator who has lowered reply-limit keeps that bound. */
+static uint64_t long_reply_bytes(const struct kv_machine *machine, const Kv__Request *request)
+{
+    return kv_machine_has(machine, KV_SINCE_WHOLE_MULTI) &&
+                   machine->settings.reply_bytes == kv_settings_find("reply-limit")->default_value
+               ? kv_min_u64(request->reply_mib * KV_MIB, KV_WHOLE_BYTES_MAX)
+               : 0;
+}
+
 bool kv_machine_answer(struct kv_machine *machine,
                        const Kv__Request *request,
                        enum kv_command_class cls,
@@ -485,7 +503,9 @@ bool kv_machine_answer(struct kv_machine *machine,
                                                 : KV_WRITER_OTHER;
     machine->store.counts_lookups = machine->reading;
     machine->is_in_command = true;
+    machine->long_reply_bytes = request->reply_mib > 0 ? long_reply_bytes(machine, request) : 0;
     status = run(machine, request, cls, &answer);
+    machine->long_reply_bytes = 0;
     machine->is_in_command = machine->store.counts_lookups = false;
     machine->store.cache.read_scope = (struct kv_cache_scope){0};
     machine->store.writer = KV_WRITER_NONE;

@@ -206,6 +206,9 @@ static uint64_t estimate_other(const struct kv_machine *machine, const Kv__Reque
                    ? elements_of(machine, request->rename->key) +
                          estimate_pages(machine, request->rename->key)
                    : 0;
+    case KV__REQUEST__COMMAND_STAGE:
+        return request->stage->step == KV__STAGE__STEP__RUN ? request->stage->size / KV_PAGE_BYTES
+                                                            : 0;
     case KV__REQUEST__COMMAND_MOVE_WRITE:
         return request->move_write->piece ? request->move_write->piece->records : 0;
     default:

@@ -23,6 +23,8 @@
  *   SESSION  one for each, by ascending id: sessions_snapshot.c
  *   WAITERS  one when a pop ever waited: u64 last number given, number of those that wait
  *   WAITER   one for each, by ascending number: waiters_snapshot.c
+ *   STAGING  one for each MiB that a staged write has received (machine version 13), and one at
+ *            least; by ascending id: u64 id, size, deadline. The key of the first is the prefix
  *   LEASES   n times u64 id, ttl, deadline, twice the owner plus 1 when it was revoked; by
  *            ascending id: leases.c
  *   FLUSHED  one for each range of a gradual deletion (machine version 13), the oldest first; the
@@ -115,6 +117,7 @@ enum kv_item_kind {
     KV_ITEM_SESSION = 17,
     KV_ITEM_WAITERS = 18,
     KV_ITEM_WAITER = 19,
+    KV_ITEM_STAGING = 20,
     KV_ITEM_LEASES = 24,
     KV_ITEM_FLUSHED = 29,
     KV_ITEM_PROTECTED = 30,
@@ -173,6 +176,7 @@ enum {
     KV_ITEM_ARCHIVED_FIXED = 48,
     KV_ITEM_SESSIONS_FIXED = 24,
     KV_ITEM_WAITERS_FIXED = 16,
+    KV_ITEM_STAGING_FIXED = 24,
     KV_ITEM_SCRIPT_FIXED = 16,
     KV_ITEM_TOPICS_FIXED = 40,
     KV_ITEM_TOPIC_FIXED = 16,

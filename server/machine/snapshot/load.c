@@ -105,6 +105,8 @@ static size_t fixed_size_of(enum kv_item_kind kind)
         return KV_ITEM_SESSIONS_FIXED;
     case KV_ITEM_WAITERS:
         return KV_ITEM_WAITERS_FIXED;
+    case KV_ITEM_STAGING:
+        return KV_ITEM_STAGING_FIXED;
     case KV_ITEM_TOPICS:
         return KV_ITEM_TOPICS_FIXED;
     case KV_ITEM_TOPIC:
@@ -137,9 +139,9 @@ static size_t fixed_size_of(enum kv_item_kind kind)
 
 static bool is_known(unsigned kind)
 {
-    return (kind >= KV_ITEM_HEAD && kind <= KV_ITEM_ARCHIVE_MARKS) || kind == KV_ITEM_SESSIONS ||
-           kind == KV_ITEM_SESSION || kind == KV_ITEM_WAITERS || kind == KV_ITEM_WAITER ||
-           kind == KV_ITEM_LEASES || (kind >= KV_ITEM_TOPICS && kind <= KV_ITEM_SUBSCRIBERS) ||
+    return (kind >= KV_ITEM_HEAD && kind <= KV_ITEM_ARCHIVE_MARKS) ||
+           (kind >= KV_ITEM_SESSIONS && kind <= KV_ITEM_STAGING) || kind == KV_ITEM_LEASES ||
+           (kind >= KV_ITEM_TOPICS && kind <= KV_ITEM_SUBSCRIBERS) ||
            (kind >= KV_ITEM_DROPPED && kind <= KV_ITEM_ARCHIVED) || kind == KV_ITEM_CHANGE ||
            kind == KV_ITEM_ELEMENT_CHANGE || kind == KV_ITEM_EVICTED || kind == KV_ITEM_USE ||
            kind == KV_ITEM_CREATED || kind == KV_ITEM_END ||
@@ -507,6 +509,8 @@ load_item(struct kv_machine_loader *loader, const struct kv_item *item, struct k
         return load_waiters(loader, item, ret_error);
     case KV_ITEM_WAITER:
         return load_waiter(loader, item, ret_error);
+    case KV_ITEM_STAGING:
+        return kv_loader_staging(loader, item, ret_error);
     case KV_ITEM_LEASES:
         return load_leases(loader, item, ret_error);
     case KV_ITEM_FLUSHED:

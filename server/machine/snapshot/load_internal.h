@@ -107,6 +107,10 @@ void kv_loader_end_leaf(struct kv_machine_loader *loader);
 void kv_loader_pack(struct kv_machine_loader *loader);
 /* Counts the records that were left loose towards the next pass over the trees. */
 void kv_loader_release_loose(struct kv_machine_loader *loader);
+/* stagings.c */
+int kv_loader_staging(struct kv_machine_loader *loader,
+                      const struct kv_item *item,
+                      struct kv_error *ret_error);
 /* access.c: the four kinds of users and quotas. */
 int kv_loader_access(struct kv_machine_loader *loader,
                      const struct kv_item *item,

@@ -19,6 +19,7 @@ static void free_view(struct kv_machine_view *view)
     kv_copies_deinit(&view->copies);
     kv_sessions_copy_deinit(&view->sessions);
     kv_waiters_copy_deinit(&view->waiters);
+    kv_stagings_deinit(&view->stagings);
     kv_buf_deinit(&view->access);
     kv_buf_deinit(&view->moves);
     kv_scripts_release(view->scripts);
@@ -46,6 +47,7 @@ static int add_past(struct kv_machine_view *view, const struct kv_machine *machi
     view->totals.versions = kv_store_versions(store);
     kv_history_read_after(&store->history, view->base_revision, &view->events);
     status = status ? status : kv_sessions_copy(&machine->sessions, &view->sessions);
+    status = status ? status : kv_stagings_copy(&machine->stagings, &view->stagings);
     return status ? status : kv_waiters_copy(&machine->waiters, &view->waiters);
 }
 
@@ -56,7 +58,8 @@ static void omit_past(struct kv_machine_view *view, const struct kv_machine *mac
     view->past.history.oldest_unix_ms = kv_retention_date(machine);
     view->sessions.last_id = machine->sessions.last_id;
     view->waiters.last_number = machine->waiters.last_number;
-    view->totals.state_hash -= machine->sessions.hash + machine->waiters.hash;
+    view->totals.state_hash -=
+        machine->sessions.hash + machine->waiters.hash + machine->stagings.hash;
 }
 
 static int open_view(struct kv_machine *machine, bool has_past, struct kv_machine_view **ret_view)
@@ -423,6 +426,8 @@ static bool next_item(struct kv_machine_view *view, struct item *item)
         return waiters_item(view, item);
     case STEP_WAITER:
         return waiter_item(view, item);
+    case STEP_STAGINGS:
+        return kv_view_staging_item(view, item);
     case STEP_LEASES:
         return leases_item(view, item);
     case STEP_ACCESS:
@@ -473,6 +478,9 @@ static void advance(struct kv_machine_view *view, const struct item *item)
         return;
     case STEP_WAITER:
         view->waiter_at = view->waiter_next;
+        return;
+    case STEP_STAGINGS:
+        kv_view_advance_staging(view, item);
         return;
     case STEP_LEASES:
         view->at += leases_of_item(view);

@@ -24,6 +24,7 @@ enum step {
     STEP_SESSION,
     STEP_WAITERS,
     STEP_WAITER,
+    STEP_STAGINGS,
     STEP_LEASES,
     STEP_ACCESS,
     STEP_SCRIPTS,
@@ -82,6 +83,7 @@ struct kv_machine_view {
     struct kv_deletions deletions;
     struct kv_sessions_copy sessions;
     struct kv_waiters_copy waiters;
+    struct kv_stagings stagings;
     struct kv_tree_pin leases;
     struct kv_tree_pin uses;
     uint64_t evictions;
@@ -94,6 +96,7 @@ struct kv_machine_view {
     size_t at;               /* setting, mark, lease, script, or byte of `access` */
     size_t session_at, session_next;
     size_t waiter_at, waiter_next;
+    size_t staged_offset;         /* within the staging `at` */
     struct kv_tree_cursor cursor; /* of names, messages, keys, then of elements */
     uint64_t *ids; /* of the large collections, dropped or of the base; sorted for their elements */
     size_t n_ids, ids_capacity, id_at;
@@ -145,6 +148,8 @@ bool kv_view_archived_item(struct kv_machine_view *view, struct item *item);
 bool kv_view_base_item(struct kv_machine_view *view, struct item *item);
 bool kv_view_element_item(struct kv_machine_view *view, struct item *item);
 bool kv_view_change_item(struct kv_machine_view *view, struct item *item);
+bool kv_view_staging_item(const struct kv_machine_view *view, struct item *item);
+void kv_view_advance_staging(struct kv_machine_view *view, const struct item *item);
 /* Makes room for one more of `ids`. KV_NO_MEMORY. */
 int kv_view_reserve_id(struct kv_machine_view *view) KV_MUST_CHECK;
 void kv_view_begin_elements(struct kv_machine_view *view);

@@ -137,7 +137,8 @@ KV_INLINE uint64_t kv_allowance_loan(const struct kv_machine *machine)
     if (room == 0 || own >= KV_ALLOWANCE_BORROWING_BYTES_MAX) {
         return 0;
     }
-    used = kv_machine_weighed_bytes(machine) + kv_store_oldest_bytes(store) + store->dropped_bytes;
+    used = kv_machine_weighed_bytes(machine) + kv_store_oldest_bytes(store) + store->dropped_bytes +
+           machine->staged_loan_bytes;
     /* History alone fills the store of a small node. Such a node keeps this much more than the
      * least allowance free for a command (common/budget.c). */
     reserved = kv_min_u64(room / LIMIT_SHARE, less(KV_COMMAND_WRITTEN_BYTES_MAX, own));
@@ -162,6 +163,23 @@ void kv_allowance_start(struct kv_machine *machine, bool is_write)
         machine->store.written_max = kv_max_u64(
             machine->store.written_max, kv_min_u64(all + loan, KV_COMMAND_WRITTEN_BYTES_MAX));
     }
+    if (machine->staged_loan_bytes > 0) {
+        machine->store.held.max_bytes += machine->staged_loan_bytes;
+        machine->store.written_max += machine->staged_loan_bytes;
+    }
+}
+
+void kv_allowance_lend_free_room(struct kv_machine *machine)
+{
+    struct kv_held *held = &machine->store.held;
+    const uint64_t free_bytes =
+        less(kv_settings_data_limit(&machine->settings),
+             kv_machine_weighed_bytes(machine) + kv_store_oldest_bytes(&machine->store) +
+                 machine->store.dropped_bytes);
+    const uint64_t most = kv_min_u64(kv_allowance_bytes(&machine->settings) + free_bytes,
+                                     KV_ALLOWANCE_BORROWING_BYTES_MAX);
+
+    held->max_bytes = held->is_shared ? held->max_bytes : kv_max_u64(held->max_bytes, most);
 }
 
 void kv_allowance_grant(struct kv_machine *machine, uint64_t bytes)

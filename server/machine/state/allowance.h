@@ -35,6 +35,9 @@ uint64_t kv_allowance_part(const struct kv_machine_settings *settings, enum kv_a
 
 /* Gives the command that starts its allowance. A write shares it with the flood before it. */
 void kv_allowance_start(struct kv_machine *machine, bool is_write);
+/* Lets the running write also borrow what the data limit has free. A small node does not lend that
+ * to each write, because it would have to keep it free of long reads. */
+void kv_allowance_lend_free_room(struct kv_machine *machine);
 /* As kv_machine_reader_grant(). */
 void kv_allowance_grant(struct kv_machine *machine, uint64_t bytes);
 /* Returns whether the running write has failed in some part only for what it had to share. */

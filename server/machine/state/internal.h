@@ -6,6 +6,7 @@
 #include "server/machine/access/users.h"
 #include "server/machine/coordination/leases.h"
 #include "server/machine/coordination/sessions.h"
+#include "server/machine/coordination/stagings.h"
 #include "server/machine/coordination/subscribers.h"
 #include "server/machine/coordination/topics.h"
 #include "server/machine/coordination/waiters.h"
@@ -46,6 +47,7 @@ struct kv_machine {
     struct kv_leases leases;
     struct kv_sessions sessions;
     struct kv_waiters waiters;
+    struct kv_stagings stagings;
     struct kv_topics topics;
     struct kv_subscribers subscribers;
     struct kv_users users;
@@ -62,8 +64,10 @@ struct kv_machine {
     uint64_t granted_bytes;   /* of a reader: kv_machine_reader_grant() */
     bool leaves_out_strings;  /* of a reader: kv_machine_reader_leave_out_strings() */
     uint64_t left_out_bytes;
-    struct kv_caller caller; /* of the running command; of a reader, for its life */
-    bool is_asked;           /* this node's client, or a follower's, waits for that command */
+    uint64_t staged_loan_bytes; /* of the running command: kv_staging_loan(), if it was staged */
+    uint64_t long_reply_bytes;  /* of the running command: Request.reply_mib */
+    struct kv_caller caller;    /* of the running command; of a reader, for its life */
+    bool is_asked;              /* this node's client, or a follower's, waits for that command */
     /* kv_machine_on_trial(); may be NULL. */
     void (*on_trial)(void *arg, const struct kv_trial_refusal *refusal);
     void *on_trial_arg;
@@ -82,6 +86,9 @@ struct kv_machine {
     /* kv_machine_on_wake(); may be NULL. */
     void (*wake)(void *arg, void *tag, Kv__Reply *reply);
     void *wake_arg;
+    /* kv_machine_on_unkept_reply(); may be NULL. */
+    void (*on_unkept_reply)(void *arg, const Kv__SessionStamp *stamp, Kv__Reply *reply);
+    void *on_unkept_reply_arg;
     kv_changes_fn on_changes; /* may be NULL */
     void *on_changes_arg;
     const Kv__SessionStamp *answering;     /* kv_machine_answering() */
@@ -134,8 +141,8 @@ void kv_machine_raise_revision(struct kv_machine *machine, int64_t revision);
 uint64_t kv_machine_key_bytes(const struct kv_machine *machine, const struct kv_record *key);
 /* Of keys, values and elements with their overhead. */
 uint64_t kv_machine_live_bytes(const struct kv_machine *machine);
-/* The same with sessions, leases and scripts: all that counts against the data limit, except
- * history and spare messages. */
+/* The same with sessions, leases, scripts and stagings: all that counts against the data limit,
+ * except history and spare messages. */
 uint64_t kv_machine_held_bytes(const struct kv_machine *machine);
 /* What counts against the data limit: the held bytes, history and spare messages. */
 uint64_t kv_machine_used_bytes(const struct kv_machine *machine);

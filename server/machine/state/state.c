@@ -57,6 +57,7 @@ void kv_machine_close(struct kv_machine *machine)
     kv_sessions_deinit(&machine->sessions);
     (void)XXH3_freeState(machine->command_hash);
     kv_waiters_deinit(&machine->waiters);
+    kv_stagings_deinit(&machine->stagings);
     kv_topics_deinit(&machine->topics);
     kv_subscribers_deinit(&machine->subscribers);
     kv_users_deinit(&machine->users);
@@ -158,7 +159,7 @@ uint64_t kv_machine_state_hash(const struct kv_machine *machine)
            kv_quotas_hash(&machine->store.quotas) + kv_cache_hash(&machine->store.cache) +
            kv_scripts_hash(machine->scripts) + kv_shards_hash(machine->store.shards) +
            kv_moves_hash(machine->store.moves) + kv_flushed_hash(&machine->store.flushed) +
-           machine->subscribers.hash;
+           machine->subscribers.hash + machine->stagings.hash;
 }
 
 KV_INLINE void kv_machine_count_revision(struct kv_machine *machine)

@@ -49,7 +49,8 @@ uint64_t kv_machine_live_bytes(const struct kv_machine *machine)
 static uint64_t other_bytes(const struct kv_machine *machine)
 {
     return machine->sessions.bytes + kv_leases_bytes(&machine->leases) +
-           kv_scripts_bytes(machine->scripts);
+           kv_scripts_bytes(machine->scripts) + machine->stagings.reserved_bytes -
+           machine->staged_loan_bytes;
 }
 
 uint64_t kv_machine_held_bytes(const struct kv_machine *machine)

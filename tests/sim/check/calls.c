@@ -288,6 +288,7 @@ bool history_is_of_leader(const Kv__Request *request)
             request->command_case == KV__REQUEST__COMMAND_COMPACT ||
             request->command_case == KV__REQUEST__COMMAND_CACHE_USE ||
             request->command_case == KV__REQUEST__COMMAND_HISTORY_HOLD ||
+            request->command_case == KV__REQUEST__COMMAND_STAGE ||
             request->command_case == KV__REQUEST__COMMAND_SUBSCRIBERS_SET ||
             request->command_case == KV__REQUEST__COMMAND_SESSION_PARK ||
             request->command_case == KV__REQUEST__COMMAND_SESSION_CANCEL);

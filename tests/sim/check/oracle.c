@@ -8,6 +8,7 @@
 #include "proto/frame.h"
 #include "proto/gates.h"
 #include "raft/replica.h"
+#include "server/machine/commands/cluster/stage.h"
 #include "server/machine/commands/noop.h"
 #include "server/machine/state/internal.h"
 #include "tests/sim/check/access.h"
@@ -362,19 +363,15 @@ static void on_own(void *arg, Kv__Reply *reply)
     access_written(arg, reply);
 }
 
-static void run_request(struct oracle *oracle, struct kv_slice bytes)
+/* request: what the client has sent. It differs from `logged` if the write was staged. */
+static void
+run_decoded(struct oracle *oracle, const Kv__Request *logged, const Kv__Request *request)
 {
-    Kv__Request *request = kv__request__unpack(NULL, bytes.size, bytes.data);
     struct history_call *call;
     struct access *access = oracle->history->access;
     struct expected expected = {0};
     const int64_t oldest = kv_machine_oldest_revision(oracle->machine);
 
-    if (!request) {
-        checkers_fail(
-            oracle->checkers, "entry %" PRIu64 " holds a request that is none", oracle->index);
-        return;
-    }
     /* Renewals come before what their time would end. */
     if (request->command_case != KV__REQUEST__COMMAND_LEASE_KEEP_ALIVE) {
         let_time_pass(oracle, KV_EXPIRE_PIECES_BESIDE);
@@ -398,7 +395,7 @@ static void run_request(struct oracle *oracle, struct kv_slice bytes)
         expected.is_stamped = request->session != NULL;
         expected.revision = kv_machine_revision(oracle->machine);
         access_write(access, request, call);
-        if (!kv_machine_execute(oracle->machine, request, on_write, &expected)) {
+        if (!kv_machine_execute(oracle->machine, logged, on_write, &expected)) {
             access_written(access, NULL);
             note_wait(oracle, request, call);
             /* A read of a group has seen its consumer before it waits. */
@@ -419,7 +416,27 @@ static void run_request(struct oracle *oracle, struct kv_slice bytes)
     look(oracle);
     judge_cut(oracle, request, oldest);
     history_step(oracle->history, oracle->machine, request);
-    kv__request__free_unpacked(request, NULL);
+}
+
+static void run_request(struct oracle *oracle, struct kv_slice bytes)
+{
+    Kv__Request *logged = kv__request__unpack(NULL, bytes.size, bytes.data);
+    const Kv__Request *staged;
+    struct kv_stagings kept; /* the staged request borrows its bytes */
+    struct kv_arena arena;
+
+    if (!logged) {
+        checkers_fail(
+            oracle->checkers, "entry %" PRIu64 " holds a request that is none", oracle->index);
+        return;
+    }
+    KV_ASSERT(kv_stagings_copy(&oracle->machine->stagings, &kept) == 0);
+    kv_arena_init(&arena, SIZE_MAX / 2);
+    staged = kv_stage_unpack(oracle->machine, logged, &arena);
+    run_decoded(oracle, logged, staged ? staged : logged);
+    kv_arena_deinit(&arena);
+    kv_stagings_deinit(&kept);
+    kv__request__free_unpacked(logged, NULL);
 }
 
 /* Pops that wait are served, and then keys are evicted. */

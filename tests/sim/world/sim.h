@@ -99,6 +99,7 @@ enum sim_stream {
     SIM_RANDOM_SHARDS,  /* moves, and what becomes of their requests */
     SIM_RANDOM_IMPORTS, /* raised revisions, and restored strings */
     SIM_RANDOM_PAST,    /* which writes have a short history */
+    SIM_RANDOM_STAGING, /* which writes span entries */
     SIM_RANDOM_STREAMS
 };
 

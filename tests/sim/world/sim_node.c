@@ -508,6 +508,7 @@ void sim_node_start(struct sim_node *node)
         .state_hash_entries = sim->profile.state_hash_entries,
         .snapshot_pin_bytes = sim->profile.snapshot_pin_bytes,
         .room_history_bytes = 1,
+        .piece_bytes = sim->profile.piece_bytes,
         .large_elements = (sim->options.seed + node->id) % 3 == 2 ? LARGE_WRITE : 0,
         .read_elements = (sim->options.seed + node->id) % 3 == 1 ? SHORT_READ : 0,
         .apply_pause_steps =

@@ -421,6 +421,18 @@ static void choose_named(struct sim *sim)
     }
 }
 
+/* Writes of a few bytes span log entries, as those of over 16 MiB do on a real node. */
+static void choose_staging(struct sim *sim)
+{
+    static const unsigned pieces_bytes[] = {32, 100, 8000};
+    struct sim_profile *profile = &sim->profile;
+
+    if (!sim->options.profile && !profile->is_upgraded &&
+        sim_random(sim, SIM_RANDOM_STAGING, 4) == 0) {
+        profile->piece_bytes = pieces_bytes[sim_random(sim, SIM_RANDOM_STAGING, 3)];
+    }
+}
+
 void sim_profile_choose(struct sim *sim)
 {
     struct sim_profile *profile = &sim->profile;
@@ -463,6 +475,7 @@ void sim_profile_choose(struct sim *sim)
     if (profile->element_bytes > 0 && profile->pipeline > 4) {
         profile->pipeline = 4;
     }
+    choose_staging(sim);
     choose_named(sim);
     /* An entry holds what all clients ask at once, and more after a while without a leader. */
     request_bytes = profile->value_max + 128 +

@@ -132,6 +132,7 @@ struct sim_profile {
     bool has_first_root;       /* the cluster begins with users on */
     bool has_leader_leases, has_bounded_drift;
     unsigned n_shards;     /* 0: the run has one cluster */
+    unsigned piece_bytes;  /* of a staged write; 0: none is staged */
     unsigned short_bytes;  /* the budget of short history; 0: only DynamoDB's writes are short */
     unsigned move_records; /* that a piece looks at */
 };

@@ -2,7 +2,10 @@
 #include "tests/sim/world/sim.h"
 
 #include "common/assert.h"
+#include "proto/entry.h"
 #include "proto/frame.h"
+#include "proto/gates.h"
+#include "proto/pack.h"
 #include "server/machine/store/shards/table.h"
 #include "server/net/decode.h"
 
@@ -17,6 +20,7 @@ struct sim_op {
     struct kv_arena arena;
     struct sim_conn *conn; /* NULL: gone */
     struct sim_asked asked;
+    struct kv_staged_request staged;
     struct sim_op *next, *prev;
 };
 
@@ -457,6 +461,26 @@ static void choose_credit(struct sim *sim, const Kv__Request *request)
                                  : 1 + sim_random(sim, SIM_RANDOM_RARE, sim->profile.little_credit);
 }
 
+/* The size of the command decides, so that all tries of a write are staged or none is. */
+static void choose_staging(const struct sim_node *node, struct sim_op *op)
+{
+    enum { PIECES_MAX = 24 };
+    const size_t piece_bytes = node->node->options.piece_bytes;
+    const Kv__Request *request = op->op.request;
+    size_t size;
+
+    if (piece_bytes == 0 || op->op.cls != KV_COMMAND_WRITE || op->conn->client >= SIM_RPC_FIRST ||
+        !(kv_command_flags(request) & KV_IN_TXN) || kv_command_waits(request)) {
+        return;
+    }
+    size = kv_proto_size(&request->put->base);
+    if (size > piece_bytes && size <= PIECES_MAX * piece_bytes) {
+        op->staged = (struct kv_staged_request){.parts = &op->op.bytes, .size = op->op.bytes.size};
+        op->op.staged = &op->staged;
+        op->op.gate = kv_gate_find(&kv__request__descriptor, KV__REQUEST__COMMAND_STAGE);
+    }
+}
+
 static void on_request(struct sim_node *node, struct sim_conn *conn, struct kv_slice body)
 {
     struct sim *sim = node->sim;
@@ -485,6 +509,7 @@ static void on_request(struct sim_node *node, struct sim_conn *conn, struct kv_s
         return;
     }
     choose_credit(sim, decoded.request);
+    choose_staging(node, op);
     deadline_ms =
         decoded.request->deadline_ms ? decoded.request->deadline_ms : KV_DEADLINE_DEFAULT_MS;
     op->op.deadline_ns = sim_node_now_ns(node) + deadline_ms * SIM_MS;

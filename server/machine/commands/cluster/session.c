@@ -4,7 +4,7 @@
 #include "common/fiber.h"
 #include "common/reached.h"
 #include "proto/pack.h"
-#include "server/machine/commands/command.h"
+#include "server/machine/commands/cluster/stage.h"
 #include "server/machine/commands/shards/slots.h"
 
 #include <inttypes.h>
@@ -189,10 +189,12 @@ static void hash_append(ProtobufCBuffer *buffer, size_t size, const uint8_t *dat
     (void)XXH3_64bits_update(hash->state, data, size);
 }
 
-/* What the node that is asked draws by chance differs between two tries of a request. */
+/* What the node that is asked draws by chance differs between two tries of a request. So does the
+ * id of a staging. */
 union undrawn {
     Kv__UserSet user_set;
     Kv__AuthSet auth_set;
+    Kv__Stage stage;
 };
 
 static const ProtobufCMessage *command_of(const Kv__Request *request, union undrawn *copy)
@@ -207,6 +209,10 @@ static const ProtobufCMessage *command_of(const Kv__Request *request, union undr
         copy->auth_set = *request->auth_set;
         copy->auth_set.token_secret.len = 0;
         return &copy->auth_set.base;
+    }
+    if (request->command_case == KV__REQUEST__COMMAND_STAGE) {
+        kv__stage__init(&copy->stage);
+        return &copy->stage.base;
     }
     return &request->put->base; /* each is at this place */
 }
@@ -458,6 +464,8 @@ struct recording {
 static void record(void *arg, Kv__Reply *reply)
 {
     struct recording *recording = arg;
+    const struct kv_machine *machine = recording->machine;
+    const Kv__Request *request = recording->request;
     enum kv_retry retry = kv_status_retry(-(int)reply->code);
 
     if (retry == KV_RETRY_OK || retry == KV_RETRY_NEVER) {
@@ -469,6 +477,9 @@ static void record(void *arg, Kv__Reply *reply)
     }
     if (recording->fn) {
         recording->fn(recording->arg, reply);
+    } else if (request->by_redis && reply->code == KV__CODE__OK && machine->on_unkept_reply &&
+               kv_sessions_reply_of(recording->one, request->session->sequence)->size == 0) {
+        machine->on_unkept_reply(machine->on_unkept_reply_arg, request->session, reply);
     }
 }
 
@@ -559,7 +570,7 @@ bool kv_execute_stamped(struct kv_machine *machine,
     }
     if (status == 0) {
         recording.one = one;
-        kv_machine_answer(machine, request, KV_COMMAND_WRITE, record, &recording);
+        kv_machine_write(machine, request, record, &recording);
     }
     return status == 0;
 }

@@ -1,4 +1,5 @@
 /* String commands of kv.proto. */
+#include "common/inline.h"
 #include "common/math/min_max.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/commands/past.h"
@@ -11,13 +12,25 @@ enum { VALUE_OVERHEAD_BYTES = 24 };
 /* Of one answer to GetRange.skip_holes. */
 enum { PIECES_MAX = 1000 };
 
-static int check_key_value(ProtobufCBinaryData key,
+/* A client of Redis may store a long string, unless an operator has lowered value-limit. */
+static bool may_be_long(const Kv__Request *request, const struct kv_machine_settings *settings)
+{
+    return request->by_redis && settings->version >= KV_SINCE_STAGED_WRITES &&
+           settings->value_bytes == KV_VALUE_BYTES_MAX;
+}
+
+static int check_key_value(const Kv__Request *request,
+                           ProtobufCBinaryData key,
                            ProtobufCBinaryData value,
                            const struct kv_machine_settings *settings,
                            struct kv_error *ret_error)
 {
     int status = kv_check_key(key, settings, ret_error);
 
+    if (value.len > KV_VALUE_BYTES_MAX && value.len <= KV_STRING_BYTES_MAX &&
+        may_be_long(request, settings)) {
+        return status;
+    }
     return status ? status : kv_check_value(value, settings, ret_error);
 }
 
@@ -44,7 +57,7 @@ int kv_validate_put(const Kv__Request *request,
         return kv_error_set(
             ret_error, KV_INVALID, "if_mod_revision %" PRId64 " is negative", put->if_mod_revision);
     }
-    return check_key_value(put->key, put->value, settings, ret_error);
+    return check_key_value(request, put->key, put->value, settings, ret_error);
 }
 
 KV_VALIDATE_KEY(get)
@@ -53,14 +66,16 @@ int kv_validate_append(const Kv__Request *request,
                        const struct kv_machine_settings *settings,
                        struct kv_error *ret_error)
 {
-    return check_key_value(request->append->key, request->append->value, settings, ret_error);
+    return check_key_value(
+        request, request->append->key, request->append->value, settings, ret_error);
 }
 
 int kv_validate_getset(const Kv__Request *request,
                        const struct kv_machine_settings *settings,
                        struct kv_error *ret_error)
 {
-    return check_key_value(request->getset->key, request->getset->value, settings, ret_error);
+    return check_key_value(
+        request, request->getset->key, request->getset->value, settings, ret_error);
 }
 
 KV_VALIDATE_KEY(getdel)
@@ -71,7 +86,8 @@ int kv_validate_set_range(const Kv__Request *request,
                           const struct kv_machine_settings *settings,
                           struct kv_error *ret_error)
 {
-    return check_key_value(request->set_range->key, request->set_range->value, settings, ret_error);
+    return check_key_value(
+        request, request->set_range->key, request->set_range->value, settings, ret_error);
 }
 
 int kv_validate_get_many(const Kv__Request *request,
@@ -101,8 +117,8 @@ int kv_validate_put_many(const Kv__Request *request,
         return kv_error_set(ret_error, KV_INVALID, "no keys are named");
     }
     for (size_t i = 0; i < command->n_pairs && status == 0; i++) {
-        status =
-            check_key_value(command->pairs[i]->key, command->pairs[i]->value, settings, ret_error);
+        status = check_key_value(
+            request, command->pairs[i]->key, command->pairs[i]->value, settings, ret_error);
     }
     return status;
 }
@@ -164,6 +180,14 @@ int kv_check_value_size(const struct kv_machine *machine, uint64_t size, struct 
                         machine->settings.value_bytes);
 }
 
+/* Validation has admitted a long value. Its pages must fit the memory of the command. */
+static int check_put_size(struct kv_machine *machine, uint64_t size, struct kv_answer *answer)
+{
+    return size > KV_VALUE_BYTES_MAX
+               ? kv_machine_check_written(machine, kv_staging_loan(size), answer)
+               : kv_check_value_size(machine, size, answer);
+}
+
 int kv_check_edited_size(const struct kv_machine *machine, uint64_t size, struct kv_answer *answer)
 {
     if (kv_machine_version(machine) < 11 || machine->settings.value_bytes < KV_VALUE_BYTES_MAX) {
@@ -212,14 +236,33 @@ struct kv_string_edit kv_plan_edit(struct kv_machine *machine,
     };
 }
 
+static KV_APART void put_long_string(struct kv_store *store,
+                                     struct kv_slice key,
+                                     struct kv_slice value,
+                                     const struct kv_life *life)
+{
+    const struct kv_string_edit edit = {
+        .store = store, .key = key, .size = value.size, .is_paged = true};
+    struct kv_string_writer writer;
+
+    kv_string_begin(&edit, &writer);
+    writer.pages.life = *life;
+    kv_string_write(&writer, 0, value);
+    kv_string_commit(&writer);
+}
+
 void kv_put_string(struct kv_machine *machine,
                    struct kv_slice key,
                    struct kv_slice value,
                    const struct kv_life *life)
 {
-    struct kv_record *record =
-        kv_store_begin(&machine->store, key, KV_MACHINE_TYPE_STRING, value.size, life);
+    struct kv_record *record;
 
+    if (value.size > KV_VALUE_BYTES_MAX) {
+        put_long_string(&machine->store, key, value, life);
+        return;
+    }
+    record = kv_store_begin(&machine->store, key, KV_MACHINE_TYPE_STRING, value.size, life);
     if (value.size > 0) {
         memcpy(record->bytes + key.size, value.data, value.size);
     }
@@ -344,7 +387,7 @@ int kv_run_put(struct kv_machine *machine, const Kv__Request *request, struct kv
     const struct kv_record *record = kv_store_get(&machine->store, key);
     struct kv_string before;
     struct kv_life life;
-    int status = kv_check_value_size(machine, put->value.len, answer);
+    int status = check_put_size(machine, put->value.len, answer);
 
     if (put->keep_value && !record) {
         return with_missing(machine, kv_answer_not_found(answer), KV__MISSING__MISSING_KEY, answer);
@@ -472,6 +515,7 @@ int kv_run_append(struct kv_machine *machine, const Kv__Request *request, struct
         status = append->front || append->if_present ? kv_check_value_size(machine, size, answer)
                                                      : kv_check_edited_size(machine, size, answer);
     }
+    status = status ? status : check_put_size(machine, append->value.len, answer);
     if (status != 0) {
         return status;
     }
@@ -492,7 +536,7 @@ int kv_run_getset(struct kv_machine *machine, const Kv__Request *request, struct
     int status = kv_get_string(machine, key, 0, &string, answer);
 
     if (status == 0) {
-        status = kv_check_value_size(machine, getset->value.len, answer);
+        status = check_put_size(machine, getset->value.len, answer);
     }
     if (status != 0) {
         return status;
@@ -648,6 +692,7 @@ int kv_run_set_range(struct kv_machine *machine,
         size = UINT64_MAX;
     }
     status = kv_check_edited_size(machine, size, answer);
+    status = status ? status : check_put_size(machine, command->value.len, answer);
     if (status == 0) {
         write_at(machine, key, &string, command->offset, kv_slice_of_proto(command->value));
         answer_append(answer, KV__REPLY__RESULT_SET_RANGE, size);
@@ -719,7 +764,7 @@ int kv_run_put_many(struct kv_machine *machine,
         struct kv_slice key = kv_slice_of_proto(command->pairs[i]->key);
         struct kv_slice value = kv_slice_of_proto(command->pairs[i]->value);
 
-        status = kv_check_value_size(machine, value.size, answer);
+        status = check_put_size(machine, value.size, answer);
         if (status == 0) {
             kv_put_string(machine, key, value, &(struct kv_life){0});
         }

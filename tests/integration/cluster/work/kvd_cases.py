@@ -146,6 +146,7 @@ def kvd(n: int) -> list[Case]:
         ("txn", {"then": [read_all] * 1000 + [{"ttl": {"key": b"zset"}}], "each_alone": True}),
         ("compact", {"revision": 2}),
         ("history_hold", {"revision": 2}),
+        ("stage", {"size": 1}),
         ("subscribers", {"names": names}),
         ("subscribers_set", {"node_id": 1, "stamp": 1}),
         ("revision_at", {"unix_ms": 1}),

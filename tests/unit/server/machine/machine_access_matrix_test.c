@@ -50,6 +50,7 @@ static struct row row_of_keys(unsigned command)
              B "if_mod_revision: 0");
         CASE(GET, R, R "at_revision: 1");
         CASE(APPEND, W);
+        CASE(STAGE, W "size: 1");
         CASE(GETSET, B);
         CASE(GETDEL, B);
         CASE(STRLEN, R);
@@ -473,6 +474,7 @@ static bool is_data(const char *path)
         ".set_member",
         ".delta",
         ".payload",
+        "stage.piece",
         ".text",
         ".sha1",
         ".sha1s",
