@@ -109,6 +109,12 @@ bool kv_budget_fits_write(uint64_t bytes)
     return bytes * KV_REQUEST_COPIES <= kv_budget_free();
 }
 
+bool kv_budget_fits_answer(uint64_t bytes)
+{
+    return 2 * bytes + command_reserve() / 2 <= kv_budget_free() &&
+           kv_budget_client_bytes() + bytes <= 2 * load(&client_share);
+}
+
 uint64_t kv_budget_read_room(uint64_t write_bytes)
 {
     const uint64_t kept = write_bytes > command_reserve() ? write_bytes : command_reserve();

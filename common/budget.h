@@ -59,6 +59,8 @@ bool kv_budget_is_low(void);
 bool kv_budget_is_critical(void);
 /* Tells whether enough is free for the copies of a write on its way through the log. */
 bool kv_budget_fits_write(uint64_t bytes);
+/* Tells whether the node can hold the answer of a write, also beyond the share of the clients. */
+bool kv_budget_fits_answer(uint64_t bytes);
 /* Returns the bytes that one read outside the log may take now, without its packed reply. At least
  * write_bytes stay free. */
 uint64_t kv_budget_read_room(uint64_t write_bytes);

@@ -16,7 +16,7 @@ set_property(TEST
     integration/move integration/move_newest integration/offsite integration/overload integration/peer_strangers
     integration/peer_tls integration/portable integration/projects integration/redis_admin integration/redis_expiry
     integration/redis_large integration/redis_long_strings integration/redis_newest integration/redis_one_address
-    integration/redis_routing integration/redis_script_sizes integration/redis_semantics integration/redis_topology
+    integration/redis_routing integration/redis_script_sizes integration/redis_drain integration/redis_staged integration/redis_semantics integration/redis_topology
     integration/redis_types integration/redis_users integration/rejoin integration/released integration/repair_from_set
     integration/running_clients integration/second_region integration/shard_backups integration/shard_commands
     integration/shard_links integration/shard_pubsub integration/short_history integration/silent_leader

@@ -5,11 +5,13 @@
 
 #include "common/assert.h"
 #include "common/inline.h"
+#include "common/math/min_max.h"
 #include "proto/commands.h"
 #include "proto/keyspace.h"
 #include "proto/redis/admin/modules.h"
 
 #include <ctype.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -81,6 +83,7 @@ static KV_INLINE Kv__Request *make_request(struct kv_redis_call *call,
     message->message_init(asked);
     kv__request__init(request);
     request->command_case = command;
+    request->by_redis = call->has_long_word;
     /* Each command is a pointer at the same place. */
     request->put = asked;
     return request;
@@ -385,6 +388,30 @@ static KV_INLINE bool may_run(struct kv_redis_call *call)
            (!call->client->is_readonly || may_read_alone(call));
 }
 
+static KV_APART void refuse_size(struct kv_redis_call *call, uint64_t long_bytes_max)
+{
+    kv_redis_write_error(call->out,
+                         "ERR the command exceeds %" PRIu64 " bytes or %u words, and was not done: "
+                         "send it in parts%s",
+                         kv_max_u64(KV_REQUEST_BYTES_MAX, long_bytes_max),
+                         KV_REDIS_WORDS_MAX,
+                         long_bytes_max > 0 && long_bytes_max < KV_REDIS_LONG_BYTES_MAX
+                             ? ", or give the nodes more memory"
+                             : "; one value may have as many bytes as the setting value-limit "
+                               "(proto-max-bulk-len)");
+}
+
+/* Only a command that stores its words as they are may exceed a request. False: it is answered. */
+static KV_APART bool may_be_long(struct kv_redis_call *call)
+{
+    if (kv_redis_has_flag(call->command, KV_REDIS_FLAG_DENYOOM) &&
+        !kv_redis_has_trait(call->command, KV_REDIS_EXPANDS)) {
+        return true;
+    }
+    refuse_size(call, 0);
+    return false;
+}
+
 static KV_INLINE void translate(struct kv_redis_call *call)
 {
     kv_redis_translate_slice(call);
@@ -412,6 +439,7 @@ KV_INLINE struct kv_redis_call *kv_redis_translate(struct kv_redis_client *clien
         .database = client->database,
         .user_id = client->user.id,
         .arena = arena,
+        .input = words->bytes,
         .client = client,
         .out = out,
         .has_caching = client->tracking.has_caching,
@@ -422,14 +450,10 @@ KV_INLINE struct kv_redis_call *kv_redis_translate(struct kv_redis_client *clien
     }
     out->protocol = client->protocol;
     if (words->is_skipped) {
-        kv_redis_write_error(out,
-                             "ERR the command exceeds %llu bytes or %u words, and was not done: "
-                             "send it in parts; one value may have as many bytes as the setting "
-                             "value-limit (proto-max-bulk-len)",
-                             KV_REQUEST_BYTES_MAX,
-                             KV_REDIS_WORDS_MAX);
+        refuse_size(call, client->long_bytes_max);
     }
-    if (words->is_skipped || !may_run(call)) {
+    if (words->is_skipped || !may_run(call) ||
+        (words->bytes.size > KV_REDIS_COMMAND_BYTES_MAX && !may_be_long(call))) {
         client->aborted = client->in_multi;
     } else if (!client->in_multi || !kv_redis_queue(call)) {
         call->has_run = true;

@@ -107,6 +107,8 @@ void kv_redis_monitor_leave(struct kv_redis_client *client);
 /* --- multi.c --- */
 /* Within MULTI: keeps the command for EXEC and answers. False: it is one that runs at once. */
 bool kv_redis_queue(struct kv_redis_call *call) KV_MUST_CHECK;
+/* The last step of that, which may pause for a long command. */
+void kv_redis_queue_words(struct kv_redis_call *call);
 /* Forgets what WATCH and MULTI have kept. */
 void kv_redis_forget(struct kv_redis_client *client);
 

@@ -7,6 +7,10 @@
 #define KV_REDIS_LINE_BYTES_MAX (64 * KV_KIB) /* a command that a person types, as in redis */
 #define KV_REDIS_WORDS_MAX 1048576u           /* of a command: their slices take 16 MiB */
 #define KV_REDIS_SKIPPED_WORD_BYTES_MAX (512 * KV_MIB) /* more is a protocol error, as in redis */
+/* Of a command that any cluster takes, with the head of its last word. */
+#define KV_REDIS_COMMAND_BYTES_MAX (KV_REQUEST_BYTES_MAX + 64)
+/* Of a command or a MULTI that spans log entries: the longest string, and the other words. */
+#define KV_REDIS_LONG_BYTES_MAX (KV_STRING_BYTES_MAX + KV_MIB)
 /* FLUSHALL and FLUSHDB above the work limit: keys of one piece, and pieces. */
 #define KV_REDIS_FLUSH_PIECE_KEYS 8192u
 #define KV_REDIS_FLUSH_PIECES_MAX 100000u

@@ -17,6 +17,8 @@ enum {
     WATCHED_HEAD_BYTES = 12,
     /* Of a transaction that is rendered at once: each is held against all patterns. */
     QUICK_MESSAGES_MAX = 32,
+    /* Of a long word, between two places where its copy may pause. */
+    COPY_STEP_BYTES = KV_MIB,
 };
 
 /* In place of a revision. */
@@ -33,8 +35,11 @@ static int append_bytes(struct kv_buf *buf, struct kv_slice bytes)
         return KV_TOO_LARGE;
     }
     kv_put_u32(p, (uint32_t)bytes.size);
-    if (bytes.size > 0) {
-        memcpy(p + 4, bytes.data, bytes.size);
+    for (size_t at = 0; at < bytes.size; at += COPY_STEP_BYTES) {
+        const size_t size = kv_min_size(bytes.size - at, COPY_STEP_BYTES);
+
+        memcpy(p + 4 + at, bytes.data + at, size);
+        kv_fiber_step_by(size / KV_FIBER_STEP_BYTES);
     }
     buf->size += 4 + bytes.size;
     return 0;
@@ -55,28 +60,35 @@ static uint64_t commands_max(const struct kv_redis_client *client)
         KV_REDIS_QUEUED_MAX);
 }
 
+/* The node holds a staged transaction twice: as its queue, and packed. */
 static uint64_t bytes_max(const struct kv_redis_client *client)
 {
-    return kv_min_u64(
+    const uint64_t unstaged = kv_min_u64(
         kv_max_u64(client->allowance_bytes / KV_REDIS_QUEUED_BYTE_BYTES, KV_REDIS_QUEUED_BYTES_MIN),
         KV_REDIS_QUEUED_BYTES_MAX);
+
+    return client->long_bytes_max == 0
+               ? unstaged
+               : kv_max_u64(unstaged,
+                            kv_min_u64(kv_budget_client_share() / 2, KV_REDIS_LONG_BYTES_MAX));
 }
 
 static int queue_words(struct kv_redis_client *client, const struct kv_redis_call *call)
 {
     const size_t before = client->queued.size;
-    uint8_t *p = kv_buf_reserve(&client->queued, 4);
-    int status = p && client->n_queued < commands_max(client) ? 0 : KV_TOO_LARGE;
+    uint8_t *p;
+    int status;
 
+    /* The clients' share may have shrunk since the first command. */
+    client->queued.max_size = kv_max_u64(bytes_max(client), client->queued.capacity);
+    p = kv_buf_reserve(&client->queued, 4);
+    status = p && client->n_queued < commands_max(client) ? 0 : KV_TOO_LARGE;
     if (status == 0) {
         kv_put_u32(p, call->n_words);
         client->queued.size += 4;
     }
     for (uint32_t i = 0; i < call->n_words && status == 0; i++) {
         status = append_bytes(&client->queued, call->words[i]);
-    }
-    if (client->queued.size > bytes_max(client)) {
-        status = KV_TOO_LARGE;
     }
     if (status != 0) {
         client->queued.size = before;
@@ -120,14 +132,27 @@ bool kv_redis_queue(struct kv_redis_call *call)
         kv_redis_write_error(call->out, KV_REDIS_OOM);
         return true;
     }
+    call->is_queued = call->input.size > KV_REDIS_COMMAND_BYTES_MAX;
+    if (call->is_queued) {
+        kv_redis_translate_slice(call);
+    } else {
+        kv_redis_queue_words(call);
+    }
+    return true;
+}
+
+void kv_redis_queue_words(struct kv_redis_call *call)
+{
+    struct kv_redis_client *client = call->client;
+
     if (queue_words(client, call) != 0) {
         client->aborted = true;
         kv_redis_write_error(call->out,
                              "ERR a transaction has at most %" PRIu64 " commands and %" PRIu64
                              " bytes: send it in parts, or give the nodes more memory",
                              commands_max(client),
-                             bytes_max(client));
-        return true;
+                             (uint64_t)client->queued.max_size);
+        return;
     }
     client->n_queued++;
     if (!kv_redis_has_trait(call->command, KV_REDIS_WALKS) || !kv_redis_fetch_place(call)) {
@@ -135,7 +160,6 @@ bool kv_redis_queue(struct kv_redis_call *call)
     } else if (!call->request) {
         client->aborted = true;
     }
-    return true;
 }
 
 void kv_redis_translate_multi(struct kv_redis_call *call)
@@ -162,6 +186,7 @@ static void empty(struct kv_buf *buf)
 static void leave_multi(struct kv_redis_client *client)
 {
     client->in_multi = client->aborted = client->adds_data = client->queues_select = false;
+    client->lacks_memory = false;
     client->n_queued = 0;
     empty(&client->queued);
 }
@@ -228,6 +253,21 @@ struct rest {
     size_t answer_bytes; /* of the others, which have had their answer at once */
 };
 
+/* Returns the queued words in the arena, or NULL. A large queue moves there without a copy. */
+static const uint8_t *take_queue(struct kv_buf *queued, struct kv_arena *arena)
+{
+    const uint8_t *words = queued->data;
+
+    if (queued->size <= KV_COPY_BYTES_MAX) {
+        return kv_arena_copy(arena, queued->data, queued->size);
+    }
+    if (kv_arena_adopt(arena, queued->data, queued->size) != 0) {
+        return NULL;
+    }
+    kv_buf_init(queued, queued->max_size);
+    return words;
+}
+
 /* Takes the queue from the client. False: no memory. */
 static bool begin_parts(struct kv_redis_call *exec)
 {
@@ -237,14 +277,15 @@ static bool begin_parts(struct kv_redis_call *exec)
     if (!rest) {
         return false;
     }
-    *rest =
-        (struct rest){.words = kv_arena_copy(exec->arena, client->queued.data, client->queued.size),
-                      .n = client->n_queued};
+    exec->input.size = client->queued.size;
+    exec->input.data = take_queue(&client->queued, exec->arena);
+    *rest = (struct rest){.words = exec->input.data, .n = client->n_queued};
     leave_multi(client);
     client->exec_steps = 0;
     exec->memo = rest;
     exec->parts = kv_arena_alloc(exec->arena, (rest->n + 1) * sizeof(struct kv_redis_call *));
-    return rest->words && exec->parts;
+    exec->part_rows = kv_arena_alloc(exec->arena, (rest->n + 1) * sizeof *exec->part_rows);
+    return rest->words && exec->parts && exec->part_rows;
 }
 
 static bool lacks_memory(const struct rest *rest)
@@ -267,6 +308,7 @@ static int translate_parts(struct kv_redis_call *exec)
         struct kv_redis_call *part = translate_part(exec, &rest->words, &answers);
 
         exec->parts[exec->n_parts++] = part;
+        exec->part_meets_limit |= part && part->meets_limit;
         rest->n--;
         rest->answer_bytes += answers.size;
         status = !part                                              ? KV_BUSY
@@ -340,6 +382,7 @@ static void ask_txn(struct kv_redis_call *exec)
     /* A command that fails leaves the others done. */
     txn->each_alone = true;
     for (uint32_t i = 0; i < exec->n_parts; i++) {
+        kv_fiber_step();
         if (exec->parts[i]->request) {
             txn->then[txn->n_then++] = exec->parts[i]->request;
         }
@@ -381,6 +424,11 @@ static bool may_exec(struct kv_redis_call *call)
                              "EXECABORT Transaction discarded because of previous errors.");
         return false;
     }
+    if (call->client->lacks_memory) {
+        kv_redis_forget(call->client);
+        kv_redis_refuse(call, KV_BUSY, "other large transactions take the node's memory", "");
+        return false;
+    }
     if (lacks_space(call)) {
         kv_redis_forget(call->client);
         kv_redis_write_error(call->out, KV_REDIS_EXEC_ABORT KV_REDIS_OOM);
@@ -412,6 +460,9 @@ static void end_parts(struct kv_redis_call *exec)
         refused = !refused && part->meets_limit ? part : refused;
         writes = writes || (part->request && kv_command_writes(part->request));
         exec->is_long = exec->is_long || part->is_long;
+        exec->part_rows[i] = (uint16_t)kv_redis_command_row(part->command);
+        exec->has_client_pause |= !part->request && part->has_run &&
+                                  strcmp(kv_redis_name_of_command(part), "client|pause") == 0;
         needs_store = needs_store || part->request;
         n_messages += part->command && kv_redis_has_trait(part->command, KV_REDIS_PUBLISHES);
     }

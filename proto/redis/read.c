@@ -1,6 +1,7 @@
 /* From bytes to words: arrays of RESP, and lines as people type them. */
 #include "common/assert.h"
 #include "common/inline.h"
+#include "common/math/min_max.h"
 #include "proto/redis/redis.h"
 
 #include <limits.h>
@@ -148,9 +149,12 @@ measure_array(struct kv_redis_reader *reader, struct kv_slice in, struct kv_erro
         if (reader->is_stranger && (uint64_t)number > KV_REDIS_STRANGER_WORD_BYTES_MAX) {
             return refuse_stranger("bulk", ret_error);
         }
-        if ((size_t)number + reader->at > KV_REQUEST_BYTES_MAX ||
+        reader->awaited_bytes = reader->at + (size_t)size + (size_t)number + CRLF_BYTES;
+        if ((size_t)number + reader->at >
+                kv_max_size(KV_REQUEST_BYTES_MAX, reader->long_bytes_max) ||
             reader->n_words > KV_REDIS_WORDS_MAX) {
             reader->skips = reader->borrows;
+            reader->awaited_bytes = 0;
             return reader->skips
                        ? 0
                        : kv_error_set(ret_error, KV_INVALID, "Protocol error: invalid bulk length");

@@ -34,9 +34,11 @@ struct kv_redis_reader {
     uint32_t n_left;  /* words that are not there yet */
     bool is_stranger; /* set before a read: only a small command is taken */
     /* Set before a read of a connection's input. A command above KV_COPY_BYTES_MAX is not copied,
-     * and one that is too large for a request is skipped. */
+     * and one that is too large for a request and for long_bytes_max is skipped. */
     bool borrows;
-    bool skips; /* such a command: `at` counts its known bytes that are not taken yet */
+    size_t long_bytes_max;
+    size_t awaited_bytes; /* the end of the word that has not come whole, if that is so far */
+    bool skips;           /* such a command: `at` counts its known bytes that are not taken yet */
 };
 
 struct kv_redis_words {
@@ -179,15 +181,17 @@ struct kv_redis_client {
     /* The memory that one command has in the state machine, by which MULTI may be larger than a
      * request. 0 before KV_SINCE_LARGE_MULTI. */
     uint64_t allowance_bytes;
-    bool is_wide;         /* the setting redis-wide holds: counts and lists cover all members */
-    bool is_loading;      /* the node has not caught up since its start */
-    bool is_of_sentinel;  /* it has come to the Sentinel port */
-    bool keeps_protected; /* its flushes set Delete.keep_protected */
-    const char *version;  /* of Redis, that it is told; static */
-    uint8_t shard_mode;   /* Kv__ShardMode; off for a script */
-    bool runs_exec;       /* the commands of a transaction are being translated */
-    uint64_t exec_steps;  /* that their payloads have taken */
-    uint64_t pause_ns;    /* translation pauses when the host's clock reaches it; 0: never */
+    uint64_t long_bytes_max; /* of a command that may be staged; 0: none may */
+    bool lacks_memory;       /* the next EXEC is refused for that */
+    bool is_wide;            /* the setting redis-wide holds: counts and lists cover all members */
+    bool is_loading;         /* the node has not caught up since its start */
+    bool is_of_sentinel;     /* it has come to the Sentinel port */
+    bool keeps_protected;    /* its flushes set Delete.keep_protected */
+    const char *version;     /* of Redis, that it is told; static */
+    uint8_t shard_mode;      /* Kv__ShardMode; off for a script */
+    bool runs_exec;          /* the commands of a transaction are being translated */
+    uint64_t exec_steps;     /* that their payloads have taken */
+    uint64_t pause_ns;       /* translation pauses when the host's clock reaches it; 0: never */
     struct kv_redis_slices *slices; /* of a large command that has paused; else NULL */
     uint64_t named_master_id;       /* the node that SENTINEL last named to it; 0: none */
     uint64_t opened_ns;
@@ -238,6 +242,14 @@ void kv_redis_client_deinit(struct kv_redis_client *client);
 /* What a command does to the subscriptions of its connection, which answers it then. */
 enum kv_redis_topics { KV_REDIS_LEAVES_TOPICS, KV_REDIS_SUBSCRIBES, KV_REDIS_UNSUBSCRIBES };
 
+/* Of a write whose reply exceeds reply-limit (RE5). */
+enum kv_redis_long_reply {
+    KV_REDIS_LONG_REPLY_NONE,
+    KV_REDIS_LONG_REPLY_WANTED,
+    KV_REDIS_LONG_REPLY_CLAIMED,
+    KV_REDIS_LONG_REPLY_REFUSED,
+};
+
 /* One command on its way. It lies in an arena, with its words, until it is answered. */
 struct kv_redis_call {
     const struct kv_redis_command *command;
@@ -251,19 +263,24 @@ struct kv_redis_call {
     void *memo;       /* ... and what does not fit there; in the arena */
     struct kv_arena *arena;
     enum kv_redis_topics topics;
-    bool is_pattern;   /* of these */
-    bool has_caching;  /* it follows CLIENT CACHING */
-    bool is_reset;     /* the subscriptions end without an answer each */
-    bool is_silent;    /* its answer is dropped */
-    bool has_run;      /* it was neither rejected nor queued */
-    bool is_long;      /* `translate` took long, or `render` may */
-    bool is_partial;   /* `translate` has paused: kv_redis_translate_more() goes on */
-    bool meets_limit;  /* this front has refused it for a limit that Redis lacks */
-    bool is_denied;    /* with NOAUTH or NOPERM, by this front */
-    uint8_t misrouted; /* Kv__Code, if this front has answered MOVED or SPREAD */
-    bool is_secret;    /* its words may have a password: they are shown nowhere, and are cleansed */
-    bool logs_out;     /* the connection becomes the user `default` */
-    bool only_tries;   /* its Login checks a password, and the connection stays as it is */
+    bool is_pattern;       /* of these */
+    bool has_caching;      /* it follows CLIENT CACHING */
+    bool is_reset;         /* the subscriptions end without an answer each */
+    bool is_silent;        /* its answer is dropped */
+    bool has_run;          /* it was neither rejected nor queued */
+    bool is_long;          /* `translate` took long, or `render` may */
+    bool is_partial;       /* `translate` has paused: kv_redis_translate_more() goes on */
+    bool meets_limit;      /* this front has refused it for a limit that Redis lacks */
+    bool is_queued;        /* its words are being copied into the queue of a MULTI */
+    bool has_long_word;    /* a value may be a long string */
+    bool part_meets_limit; /* of EXEC: one of its commands does */
+    bool has_client_pause; /* of EXEC: one of its commands is CLIENT PAUSE */
+    uint8_t long_reply;    /* enum kv_redis_long_reply */
+    bool is_denied;        /* with NOAUTH or NOPERM, by this front */
+    uint8_t misrouted;     /* Kv__Code, if this front has answered MOVED or SPREAD */
+    bool is_secret;  /* its words may have a password: they are shown nowhere, and are cleansed */
+    bool logs_out;   /* the connection becomes the user `default` */
+    bool only_tries; /* its Login checks a password, and the connection stays as it is */
     bool has_asked_for_place; /* of its cursor; it may be partial when that dialog has ended */
     uint8_t n_losses;         /* of the walk that it continues */
     uint64_t user_id;
@@ -272,7 +289,9 @@ struct kv_redis_call {
     struct kv_slice question; /* not empty: that dialog asks the other members (peers.h) */
     /* NULL: the command is answered already. */
     Kv__Request *request;
-    struct kv_slice packed_command; /* of a large write: see kv_redis_pack_command() */
+    struct kv_slice input; /* the bytes in which its words lie, or those of its parts */
+    const struct kv_staged_request *staged; /* not NULL: the write spans log entries */
+    struct kv_slice packed_command;         /* of a large write: see kv_redis_pack_command() */
     /* The client learns from the answer (kv_redis_learn): what it says next is not to be translated
      * before. */
     bool is_lesson;
@@ -281,6 +300,7 @@ struct kv_redis_call {
     struct kv_redis_group *group; /* not NULL: it stands for several commands */
     /* Of EXEC: the commands that were queued, and the answers of those that had one at once. */
     struct kv_redis_call **parts;
+    uint16_t *part_rows; /* of the table; a walk through the parts would miss the cache */
     uint32_t n_parts;
     struct kv_slice answer;
     /* While it is translated: */
@@ -413,11 +433,10 @@ void kv_redis_begin_piece(const struct kv_redis_call *call);
 
 enum { KV_REDIS_PACKED_ROOM_BYTES = 128 };
 
-/* Packs a request without the fields that it gets when it goes, in steps of a fiber. The arena has
- * KV_REDIS_PACKED_ROOM_BYTES for them on either side. A command that fits no entry of the log has
- * only a size. Size 0: no memory. may_compress: as Txn.compressed. */
-struct kv_slice
-kv_redis_pack_command(const Kv__Request *request, bool may_compress, struct kv_arena *arena);
+/* Sets packed_command to the call's request without the fields that it gets when it goes, in steps
+ * of a fiber. The arena has KV_REDIS_PACKED_ROOM_BYTES for them on either side. Size 0: no memory.
+ * A command that fits no entry of the log has only a size, and `staged` if it can span entries. */
+void kv_redis_pack_command(struct kv_redis_call *call);
 /* Puts the other fields of the request before that result. Returns the packed request. */
 struct kv_slice kv_redis_pack_rest(const Kv__Request *request, struct kv_slice command);
 

@@ -36,6 +36,15 @@ static void pause_if_due(void *arg)
     (void)kv_fiber_allow(KV_APPLY_STEPS);
 }
 
+static KV_INLINE void translate(struct kv_redis_call *call)
+{
+    if (call->is_queued) {
+        kv_redis_queue_words(call);
+    } else {
+        call->command->translate(call);
+    }
+}
+
 /* EXEC also returns between two of its commands. */
 static void translate_all(void *arg)
 {
@@ -43,12 +52,11 @@ static void translate_all(void *arg)
 
     do {
         pause_if_due(arg);
-        call->command->translate(call);
+        translate(call);
     } while (call->is_partial);
     if (call->request && !call->step && kv_command_writes(call->request) &&
         !kv_fiber_is_abandoned()) {
-        call->packed_command =
-            kv_redis_pack_command(call->request, call->client->allowance_bytes > 0, call->arena);
+        kv_redis_pack_command(call);
     }
     /* Checking the request takes a turn of its own. */
     pause_if_due(arg);
@@ -63,21 +71,23 @@ static bool must_not_pause(const struct kv_redis_call *call)
            kv_redis_has_trait(call->command, KV_REDIS_CHANGES_TOPICS);
 }
 
-static bool is_large(const struct kv_redis_call *call)
+/* Also sets has_long_word. */
+static bool is_large(struct kv_redis_call *call)
 {
     size_t bytes = 0;
 
     if (kv_redis_has_trait(call->command, KV_REDIS_RUNS_QUEUE)) {
         return call->client->queued.size > QUICK_BYTES_MAX;
     }
-    if (call->n_words > QUICK_WORDS_MAX) {
-        return true;
-    }
     for (uint32_t i = 1; i < call->n_words; i++) {
         bytes += call->words[i].size;
     }
-    return bytes > QUICK_BYTES_MAX &&
-           (bytes > QUICK_COPIED_BYTES_MAX || kv_redis_has_trait(call->command, KV_REDIS_EXPANDS));
+    if (bytes <= QUICK_BYTES_MAX) {
+        return call->n_words > QUICK_WORDS_MAX;
+    }
+    call->has_long_word = bytes > KV_VALUE_BYTES_MAX && call->client->long_bytes_max > 0;
+    return (call->n_words > QUICK_WORDS_MAX || bytes > QUICK_COPIED_BYTES_MAX ||
+            kv_redis_has_trait(call->command, KV_REDIS_EXPANDS));
 }
 
 /* Without memory the command is translated at once. */
@@ -137,7 +147,7 @@ KV_INLINE void kv_redis_translate_slice(struct kv_redis_call *call)
     if (must_not_pause(call)) {
         const unsigned steps = kv_fiber_allow(0);
 
-        call->command->translate(call);
+        translate(call);
         (void)kv_fiber_allow(steps);
         return;
     }
@@ -145,7 +155,7 @@ KV_INLINE void kv_redis_translate_slice(struct kv_redis_call *call)
         begin(call);
     }
     if (!client->slices || client->slices->call != call) {
-        call->command->translate(call);
+        translate(call);
         return;
     }
     run(client->slices);

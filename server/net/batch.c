@@ -15,6 +15,7 @@ static struct kv_net_batch *make_batch(struct kv_net_thread *thread)
     if (batch) {
         kv_arena_init(&batch->arena,
                       KV_NET_ARENA_BYTES +
+                          kv_budget_bound(KV_BUDGET_CLIENT_BYTES_MAX, KV_BUDGET_CLIENT_SHARE) +
                           kv_budget_bound(KV_MULTI_MEMORY_BYTES_MAX, KV_BUDGET_BESIDE_SHARE));
         batch->thread = thread;
         atomic_init(&batch->references, 1);

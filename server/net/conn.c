@@ -462,6 +462,8 @@ static void take_messages(struct kv_conn *conn)
     if (conn->in_start == conn->in.size) {
         conn->in_start = 0;
         kv_buf_clear(&conn->in);
+    } else if (conn->in_start > KV_REQUEST_BYTES_MAX) {
+        kv_conn_shrink_input(conn);
     }
 }
 

@@ -92,9 +92,8 @@ static bool needs_place(const struct kv_conn *conn)
            kv_conn_is_decided(conn);
 }
 
-/* The connection keeps only the beginning of its request meanwhile. A buffer that shrank where it
- * is would leave a hole that is too small for the next one. */
-static void await_place(struct kv_conn *conn)
+/* A buffer that shrank where it is would leave a hole that is too small for the next one. */
+void kv_conn_shrink_input(struct kv_conn *conn)
 {
     const size_t size = partial_bytes(conn);
     uint8_t *data = malloc(size);
@@ -106,6 +105,12 @@ static void await_place(struct kv_conn *conn)
         conn->in.size = conn->in.capacity = size;
         conn->in_start = 0;
     }
+}
+
+/* The connection keeps only the beginning of its request meanwhile. */
+static void await_place(struct kv_conn *conn)
+{
+    kv_conn_shrink_input(conn);
     conn->read_bytes = KV_NET_READ_BYTES_MIN;
     conn->memory.place = KV_PLACE_AWAITED;
     kv_dlist_append(&conn->thread->memory.awaiting, &conn->memory.place_link);

@@ -40,6 +40,8 @@ struct kv_thread_memory {
 
 /* Frees buffers that are empty and large, and charges what the connection holds. */
 void kv_relief_account(struct kv_conn *conn);
+/* Moves the input that is not taken yet into a buffer of its size. There is some. */
+void kv_conn_shrink_input(struct kv_conn *conn);
 /* The connection is closing. */
 void kv_relief_leave(struct kv_conn *conn);
 /* The request that it was reading is whole. */

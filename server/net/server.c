@@ -263,10 +263,12 @@ static KV_INLINE void add_reply(struct kv_net_request *request, const Kv__Reply 
 }
 
 /* Whether an answer would only add to what the clients do not take. One that is smaller than its
- * request adds nothing, since the memory of that is freed. */
+ * request adds nothing, since the memory of that is freed. The answer of a write may be the only
+ * copy of what the write has removed, so it may exceed the clients' share. */
 static bool is_too_much(const struct kv_net_request *request, size_t size)
 {
     return size >= KV_NET_LARGE_BYTES && size > request->op.bytes.size &&
+           (request->op.cls != KV_COMMAND_WRITE || !kv_budget_fits_answer(size)) &&
            (kv_budget_charged(KV_BUDGET_REPLIES) + size > KV_NET_ANSWER_BYTES_MAX ||
             !kv_budget_may_hold(size));
 }

@@ -7,7 +7,7 @@ void kv_redis_client_init(struct kv_redis_client *client, struct kv_redis_host *
 {
     *client = (struct kv_redis_client){
         .id = id, .host = host, .protocol = 2, .version = KV_REDIS_VERSION};
-    kv_buf_init(&client->queued, KV_REDIS_QUEUED_BYTES_MAX);
+    kv_buf_init(&client->queued, KV_REDIS_QUEUED_BYTES_MIN);
     kv_buf_init(&client->watched, KV_REDIS_WATCHED_BYTES_MAX);
     kv_buf_init(&client->monitored, KV_REDIS_MONITOR_BYTES_MAX);
     kv_buf_init(&client->listed, KV_CONNECTION_OUT_BYTES_MAX / 2);

@@ -115,7 +115,7 @@ static void count_answer(struct kv_redis_tally *tally,
     }
     /* The time of a transaction is that of its EXEC. */
     for (uint32_t i = 0; i < call->n_parts; i++) {
-        count_call(tally->counts[kv_redis_command_row(call->parts[i]->command)], 0);
+        count_call(tally->counts[call->part_rows[i]], 0);
     }
     if (spike_ms > 0 && ms >= spike_ms) {
         note_spike(call->host, ms);

@@ -1,6 +1,7 @@
 /* Clients of redis. pipeline.h keeps their commands and answers in order, and
  * docs/internals/redis.md describes the way of a command. */
 #include "common/inline.h"
+#include "common/math/min_max.h"
 #include "server/api/redis/resp_conn.h"
 
 #include "server/config/config.h"
@@ -48,6 +49,7 @@ static void on_deinit(struct kv_conn *conn)
     if (resp->sync) {
         kv_resp_sync_fail(resp, kv_slice_str("the connection has ended"));
     }
+    kv_resp_end_claim(resp);
     kv_resp_dialog_forget(resp);
     kv_buf_deinit(&resp->early);
     kv_pipeline_deinit(conn);
@@ -204,18 +206,6 @@ static bool is_slice_over(const struct resp_conn *resp)
     return resp->conn.thread->server->options.now_ns() >= resp->client.pause_ns;
 }
 
-static bool has_client_pause(const struct kv_redis_call *call)
-{
-    for (uint32_t i = 0; call->request && i < call->n_parts; i++) {
-        const struct kv_redis_call *part = call->parts[i];
-
-        if (part->has_run && strcmp(kv_redis_name_of_command(part), "client|pause") == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* One command, and those of *rest that go with it. What it answers at once goes out, or is held
  * until its turn. */
 static KV_INLINE int run(struct resp_conn *resp,
@@ -244,7 +234,7 @@ static KV_INLINE int run(struct resp_conn *resp,
     }
     atomic_store_explicit(&resp->client.spoke_ns, resp->conn.thread->now_ns, memory_order_relaxed);
     atomic_store_explicit(&resp->client.shown, call->command, memory_order_relaxed);
-    resp->began_pause = !resp->was_paused && has_client_pause(call);
+    resp->began_pause = !resp->was_paused && call->request && call->has_client_pause;
     kv_stats_add(&resp->conn.thread->stats.requests, 1);
     kv_redis_monitor(call);
     if (resp->conn.thread->shards &&
@@ -345,6 +335,41 @@ static KV_INLINE int take_words(struct resp_conn *resp,
     return status == 0 && resp->dialog.call ? kv_pipeline_send_queued(&resp->conn) : status;
 }
 
+/* The node holds such a command once, and some of the clients' share stays for the others. */
+static uint64_t long_bytes_max(struct kv_net_thread *thread)
+{
+    return kv_net_thread_status(thread)->machine_version >= KV_SINCE_STAGED_WRITES
+               ? kv_min_u64(kv_budget_client_share() / 8 * 7, KV_REDIS_LONG_BYTES_MAX)
+               : 0;
+}
+
+/* Returns as kv_redis_read(), and 0 for an EXEC that waits. */
+static KV_INLINE int64_t read_command(struct resp_conn *resp,
+                                      struct kv_slice in,
+                                      struct kv_arena *arena,
+                                      struct kv_redis_words *ret_words,
+                                      struct kv_error *ret_error)
+{
+    struct kv_redis_reader *reader = &resp->reader;
+    struct kv_buf *input = &resp->conn.in;
+    int64_t size;
+
+    reader->borrows = true;
+    reader->is_stranger = resp->client.is_stranger;
+    if (reader->at == 0) {
+        reader->long_bytes_max = resp->client.long_bytes_max = long_bytes_max(resp->conn.thread);
+    }
+    size = kv_redis_read(reader, in, arena, ret_words, ret_error);
+    /* The buffer doubles up to its maximum, and its capacity counts against the clients' share. */
+    if (size == 0 && reader->awaited_bytes > KV_REQUEST_BYTES_MAX) {
+        input->max_size = kv_max_size(input->capacity, reader->awaited_bytes + KV_MIB);
+    }
+    return size > 0 && resp->client.in_multi && ret_words->n == 1 &&
+                   kv_resp_exec_waits(resp, ret_words)
+               ? 0
+               : size;
+}
+
 static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *ret_error)
 {
     struct resp_conn *resp = resp_of(conn);
@@ -363,9 +388,7 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
         struct kv_net_batch *batch = kv_net_thread_batch(conn->thread);
         struct kv_redis_words words = {0};
 
-        resp->reader.borrows = true;
-        resp->reader.is_stranger = resp->client.is_stranger;
-        size = batch ? kv_redis_read(&resp->reader, in, &batch->arena, &words, ret_error) : 0;
+        size = batch ? read_command(resp, in, &batch->arena, &words, ret_error) : 0;
         if (size < 0) {
             return size;
         }
@@ -375,6 +398,7 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
             status = KV_NO_MEMORY;
         }
     }
+    kv_resp_settle_claim(resp);
     if (resp->client.closes) {
         kv_pipeline_close(conn);
     }
@@ -453,6 +477,7 @@ static void done(struct kv_conn *conn, struct kv_net_request *request)
         resp->client.is_blocked = false;
     }
     kv_pipeline_done(conn, request);
+    kv_resp_settle_claim(resp);
     if (resp->early.size > 0) {
         kv_resp_push_early(resp);
     }

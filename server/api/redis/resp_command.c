@@ -15,7 +15,8 @@ static void describe(struct kv_pipeline_command *command, struct kv_redis_call *
     command->request.op.may_skip_log = call->request->command_case == KV__REQUEST__COMMAND_PUBLISH;
     command->asked = call->request;
     command->sent_bytes = (size_t)(last->data + last->size - call->words[0].data);
-    command->is_alone = call->is_lesson || call->step;
+    command->request.op.staged = call->staged;
+    command->is_alone = call->staged || call->is_lesson || call->step;
 }
 
 struct kv_pipeline_command *kv_resp_command(struct kv_net_batch *batch, struct kv_redis_call *call)
@@ -50,7 +51,12 @@ static void pack(const struct kv_pipeline_command *command, struct kv_decoded_re
     const struct kv_redis_call *call = command->request.owner;
     const struct kv_slice packed = call->packed_command;
 
-    if (packed.size == 0) {
+    if (call->long_reply == KV_REDIS_LONG_REPLY_CLAIMED) {
+        call->request->reply_mib = kv_resp_reply_mib(command);
+    }
+    if (call->staged) {
+        decoded->bytes = kv_slice_str("");
+    } else if (packed.size == 0) {
         decoded->bytes = kv_proto_pack_in(&command->request.batch->arena, &call->request->base);
     } else if (packed.data) {
         decoded->bytes = kv_redis_pack_rest(call->request, packed);
@@ -65,7 +71,7 @@ static void pack(const struct kv_pipeline_command *command, struct kv_decoded_re
 static bool may_group(struct kv_conn *conn, const struct kv_pipeline_command *first)
 {
     (void)conn;
-    return kv_redis_may_group(first->request.owner);
+    return !first->request.op.staged && kv_redis_may_group(first->request.owner);
 }
 
 static size_t look_ahead(struct kv_conn *conn,
@@ -161,6 +167,19 @@ static KV_APART int ask_next_piece(struct kv_conn *conn, struct kv_pipeline_comm
     return 0;
 }
 
+static KV_APART int repeat_for_reply(struct resp_conn *resp, struct kv_pipeline_command *refused)
+{
+    struct kv_redis_call *call = refused->request.owner;
+    struct kv_pipeline_command *next = kv_resp_command(refused->request.batch, call);
+    const int status = next ? kv_resp_track(resp, next, call) : KV_NO_MEMORY;
+
+    if (status == 0) {
+        call->request->session = NULL;
+        kv_pipeline_follow_up(&resp->conn, refused, next);
+    }
+    return status;
+}
+
 static int
 conclude(struct kv_conn *conn, struct kv_pipeline_command *command, struct kv_slice *answer)
 {
@@ -176,6 +195,9 @@ conclude(struct kv_conn *conn, struct kv_pipeline_command *command, struct kv_sl
         command->goes_on = true;
         kv_resp_dialog_reply(resp, *answer);
         return 0;
+    }
+    if (call->long_reply == KV_REDIS_LONG_REPLY_WANTED && kv_resp_may_repeat(resp, command)) {
+        return repeat_for_reply(resp, command);
     }
     if (call->is_lesson) {
         if (kv_redis_has_piece(call)) {
@@ -207,16 +229,20 @@ conclude(struct kv_conn *conn, struct kv_pipeline_command *command, struct kv_sl
 }
 
 /* A command sees the subscriptions that its connection has changed before it. The pieces of
- * SYNC keep the permits of the first one, so they wait here for the rate of bytes. */
+ * SYNC keep the permits of the first one, so they wait here for the rate of bytes. The node keeps
+ * no order between a staged write and the writes before it. */
 static bool must_wait(struct kv_conn *conn, const struct kv_pipeline_command *command)
 {
     struct resp_conn *resp = (struct resp_conn *)conn;
+    const struct kv_redis_call *call = command->request.owner;
 
     if (resp->spared.n > 0) {
-        kv_resp_check_spared(resp, command->request.owner);
+        kv_resp_check_spared(resp, call);
     }
     return resp->n_changes > 0 || kv_resp_pause_holds(conn, command) ||
-           (resp->sync && kv_resp_sync_waits(resp));
+           (resp->sync && kv_resp_sync_waits(resp)) ||
+           (call->staged && kv_pipeline_has_sent(conn)) ||
+           (call->long_reply == KV_REDIS_LONG_REPLY_WANTED && kv_resp_reply_waits(resp, command));
 }
 
 const struct kv_pipeline_ops kv_resp_pipeline_ops = {

@@ -24,7 +24,8 @@ struct kv_resp_asks {
 struct kv_resp_server {
     struct kv_redis_host host;
     uv_mutex_t lock;
-    _Atomic uint64_t n_clients; /* ever: their ids */
+    _Atomic uint64_t n_clients;     /* ever: their ids */
+    _Atomic uint64_t claimed_bytes; /* by large writes (RE4) */
     atomic_bool is_overfull;    /* kv_node_is_overfull(), before the last answers left the core */
     struct kv_scripts *scripts; /* the stored ones, during a CLIENT PAUSE; under the lock */
     struct kv_resp_asks asks[KV_RESP_ASKS_MAX]; /* under the lock */
@@ -72,6 +73,13 @@ struct resp_paused {
     struct kv_redis_words words;
 };
 
+/* The memory that a connection has claimed for a large write. */
+struct resp_claim {
+    uint64_t bytes;  /* 0: none */
+    uint64_t place;  /* of the write's answer */
+    uint64_t due_ns; /* a wait for a claim ends then; 0: the connection does not wait */
+};
+
 /* Invalidations that connections of other threads have redirected. Under the host's lock. */
 struct resp_mail {
     struct kv_buf items; /* each after its size (u32) */
@@ -111,6 +119,7 @@ struct resp_conn {
     uint64_t leader_id, leader_term;
     struct resp_dialog dialog;
     struct resp_paused paused;
+    struct resp_claim claim;
     struct resp_sync *sync;                /* an RDB file is being sent; else NULL */
     uint64_t stale_status, stale_since_ns; /* of a command that waits for a newer status */
     bool was_paused;                       /* before the first slice of the last command */
@@ -139,6 +148,28 @@ bool kv_resp_withholds(const Kv__Request *request, const Kv__Reply *reply);
 void kv_resp_spare(struct resp_conn *resp, const struct kv_redis_call *call);
 /* Makes the verdict on the checked command a refusal if that would remove data of a spared key. */
 void kv_resp_check_spared(struct resp_conn *resp, const struct kv_redis_call *call);
+
+/* --- resp_large_writes.c --- */
+/* Within MULTI: tells whether the command stays unread until a tick, as an EXEC without a claim. */
+bool kv_resp_exec_waits(struct resp_conn *resp, const struct kv_redis_words *words);
+/* On any thread: notes whether a reply with TOO_LARGE is for the default reply-limit. */
+void kv_resp_note_reply_limit(struct kv_redis_call *call, const Kv__Reply *reply);
+/* Tells whether that command may be sent again, with a higher limit. */
+bool kv_resp_may_repeat(const struct resp_conn *resp, const struct kv_pipeline_command *command);
+/* Tells whether its repetition waits for a claim. */
+bool kv_resp_reply_waits(struct resp_conn *resp, const struct kv_pipeline_command *command);
+/* Returns Request.reply_mib for a repetition that has its claim. */
+uint32_t kv_resp_reply_mib(const struct kv_pipeline_command *command);
+void kv_resp_end_claim(struct resp_conn *resp);
+/* Ends the claim if its write is answered. */
+static inline void kv_resp_settle_claim(struct resp_conn *resp)
+{
+    if (resp->claim.bytes > 0 && !resp->paused.call &&
+        (kv_pipeline_is_idle(&resp->conn) ||
+         kv_pipeline_has_left(&resp->conn, resp->claim.place))) {
+        kv_resp_end_claim(resp);
+    }
+}
 
 /* --- resp_client_pause.c --- */
 /* Tells whether a CLIENT PAUSE of either mode is in progress. */

@@ -31,6 +31,9 @@ int kv_resp_render(const struct kv_net_request *request,
     if (reply->result_case != KV__REPLY__RESULT_GET && request->op.cls != KV_COMMAND_WRITE) {
         call->meets_limit = kv_resp_withholds(call->request, reply);
     }
+    if (reply->code == KV__CODE__TOO_LARGE && request->op.cls == KV_COMMAND_WRITE) {
+        kv_resp_note_reply_limit(request->owner, reply);
+    }
     out.protocol = call->protocol;
     kv_redis_render(call, reply, &out);
     return out.status;

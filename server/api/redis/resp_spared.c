@@ -71,16 +71,11 @@ static void add_keys(struct resp_spared *spared, const struct kv_redis_call *cal
 
 void kv_resp_spare(struct resp_conn *resp, const struct kv_redis_call *call)
 {
-    bool meets_limit = call->meets_limit;
-
-    /* The last part is NULL if its translation has lacked memory. */
-    for (uint32_t i = 0; i < call->n_parts && call->parts[i] && !meets_limit; i++) {
-        meets_limit = call->parts[i]->meets_limit;
-    }
-    if (!meets_limit) {
+    if (!call->meets_limit && !call->part_meets_limit) {
         return;
     }
     add_keys(&resp->spared, call);
+    /* The last part is NULL if its translation has lacked memory. */
     for (uint32_t i = 0; i < call->n_parts && call->parts[i]; i++) {
         add_keys(&resp->spared, call->parts[i]);
     }

@@ -4,6 +4,7 @@
 #include "common/budget.h"
 #include "common/inline.h"
 #include "common/math/min_max.h"
+#include "proto/entry.h"
 #include "proto/gates.h"
 #include "proto/pack.h"
 #include "server/machine/state/retention.h"
@@ -19,8 +20,8 @@ enum {
     GROUPS_VERSION = 8,
     /* Of output, which may count against the budget only at the end of the turn. */
     UNACCOUNTED_BYTES_MAX = 4096,
-    /* Of a packed write, which fits an entry of the log with its header. */
-    WRITE_BYTES_MAX = (KV_REQUEST_BYTES_MAX + KV_ENTRY_BYTES_MAX) / 2,
+    /* The check of a longer transaction would hold the thread. The state machine checks it too. */
+    CHECKED_OPERATIONS_MAX = 65536,
 };
 
 /* ---------------------------------------------------------------- places */
@@ -181,6 +182,12 @@ KV_INLINE const struct kv_decoded_request *kv_pipeline_check(struct kv_conn *con
     pipeline->checked = NULL;
     pipeline->blocks = kv_command_waits(asked);
     kv_decoded_request_init(&pipeline->decoded, asked);
+    if (asked->command_case == KV__REQUEST__COMMAND_TXN &&
+        asked->txn->n_then > CHECKED_OPERATIONS_MAX && kv_command_writes(asked)) {
+        pipeline->decoded.cls = KV_COMMAND_WRITE;
+        asked->session = NULL;
+        return &pipeline->decoded;
+    }
     if (pipeline->blocks) {
         /* It needs a session, which it gets when it goes. */
         kv__session_stamp__init(&later);
@@ -291,7 +298,7 @@ static KV_INLINE int make_bytes(struct kv_conn *conn, const struct kv_pipeline_c
         decoded->bytes = kv_proto_pack_in(&command->request.batch->arena, &command->asked->base);
     }
     /* A request can be larger than its command, as when RESTORE expands a payload. */
-    if (decoded->cls == KV_COMMAND_WRITE && decoded->bytes.size > WRITE_BYTES_MAX) {
+    if (decoded->cls == KV_COMMAND_WRITE && decoded->bytes.size > KV_PACKED_WRITE_BYTES_MAX) {
         decoded->status = kv_error_set(&decoded->error,
                                        KV_TOO_LARGE,
                                        "the command is too large for one write: send it in parts");
@@ -389,6 +396,7 @@ static KV_INLINE int submit(struct kv_conn *conn, struct kv_pipeline_command *co
         return refuse(conn, command);
     }
     ++*(decoded->cls == KV_COMMAND_WRITE ? &pipeline->n_writes : &pipeline->n_reads);
+    pipeline->last_sent = command;
     pipeline->awaits_alone |= command->is_alone;
     if (command->terms != 0) {
         pipeline->n_with_terms++;
@@ -550,7 +558,7 @@ static bool is_busy(const struct kv_conn *conn)
 {
     const struct kv_pipeline *pipeline = kv_pipeline_of(conn);
 
-    return kv_pipeline_has_queued(conn) || pipeline->awaits_alone || pipeline->awaits_users ||
+    return kv_pipeline_has_queued(conn) || pipeline->awaits_alone || pipeline->awaits_tick ||
            pipeline->closes ||
            kv_answer_order_count(&pipeline->order) >= KV_CONNECTION_REQUESTS_MAX;
 }
@@ -567,12 +575,12 @@ bool kv_pipeline_waits_for_users(struct kv_conn *conn)
     if (pipeline->users_due_ns == 0) {
         pipeline->users_due_ns = conn->thread->now_ns + USERS_WAIT_MS * UINT64_C(1000000);
     }
-    pipeline->awaits_users =
+    pipeline->awaits_tick =
         conn->thread->now_ns < pipeline->users_due_ns && !kv_pipeline_shard_is_down(conn);
-    if (pipeline->awaits_users) {
+    if (pipeline->awaits_tick) {
         kv_net_thread_tick_fast(conn->thread);
     }
-    return pipeline->awaits_users;
+    return pipeline->awaits_tick;
 }
 
 static void end_if_closed(struct kv_conn *conn)
@@ -719,8 +727,8 @@ void kv_pipeline_tick(struct kv_conn *conn)
         /* The commands after it are not late: the server leaves them unread. */
         conn->read_ms = uv_now(conn->thread->loop);
         kv_pipeline_renew_session(conn);
-    } else if (kv_pipeline_has_queued(conn) || pipeline->awaits_users) {
-        pipeline->awaits_users = false;
+    } else if (kv_pipeline_has_queued(conn) || pipeline->awaits_tick) {
+        pipeline->awaits_tick = false;
         wake(conn, 0);
     }
 }

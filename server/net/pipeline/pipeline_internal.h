@@ -17,14 +17,15 @@ struct kv_pipeline {
     struct kv_dlist waiting;    /* one command, or the members of a split group */
     struct kv_dlist in_pieces;  /* commands that have got a piece, and not their last answer */
     struct kv_pipeline_command *blocked;
-    struct kv_pipeline_session *session; /* while a write is unanswered */
-    uint64_t opened_for;                 /* the owner of the session that is asked for */
-    bool opens_session;                  /* a session is asked for */
-    bool tends_session;                  /* a renewal or a cancellation has no answer yet */
-    bool lacks_session;                  /* the cluster has refused a session */
-    bool awaits_alone;                   /* a command with is_alone is unanswered */
-    bool awaits_users;                   /* the next command stays unread until a tick */
-    bool closes;                         /* when the last answer has left */
+    struct kv_pipeline_session *session;         /* while a write is unanswered */
+    uint64_t opened_for;                         /* the owner of the session that is asked for */
+    bool opens_session;                          /* a session is asked for */
+    bool tends_session;                          /* a renewal or a cancellation has no answer yet */
+    bool lacks_session;                          /* the cluster has refused a session */
+    bool awaits_alone;                           /* a command with is_alone is unanswered */
+    const struct kv_pipeline_command *last_sent; /* only to compare with */
+    bool awaits_tick;                            /* the next command stays unread until a tick */
+    bool closes;                                 /* when the last answer has left */
     bool was_held;          /* the command that was answered last, as in struct kv_op */
     uint16_t write_window;  /* so many writes may be unanswered; 0: any number */
     uint32_t group_caution; /* groups are shorter by so many after a refusal */

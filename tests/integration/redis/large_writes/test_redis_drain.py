@@ -1,9 +1,12 @@
 """A MULTI that reads a collection and deletes it returns all elements, or changes nothing."""
 
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+
 import pytest
 
-from kvcluster import WITH_REDIS
-from resp import ask, say
+from kvcluster import WITH_REDIS, Cluster
+from resp import ask, encode, say
 
 pytestmark = pytest.mark.cluster(options=[WITH_REDIS])
 OK = b"+OK\r\n"
@@ -57,3 +60,34 @@ def test_an_error_that_redis_has_too_leaves_the_other_commands_done(client):
     fill(client, "list", 1)
     answer = execute(client, "INCR c", f"SETRANGE s {512 << 20} x", "DEL c")
     assert answer.startswith(b"*3\r\n-WRONGTYPE") and answer.endswith(b"(proto-max-bulk-len)\r\n:1\r\n")
+
+
+@pytest.mark.parametrize("kind, read, delete", [DRAINS[i] for i in (0, 1, 2, 6)])
+@pytest.mark.parametrize("role", ["leader", "follower"])
+def test_a_reply_above_a_frame_arrives(cluster, role, kind, read, delete):
+    with (cluster.leader() if role == "leader" else cluster.followers()[0]).redis() as client:
+        fill(client, kind, 17_000)
+        elements = say(client, read)
+        assert execute(client, read, delete).startswith(b"*2\r\n" + elements)
+        assert say(client, "EXISTS c") == b":0\r\n"
+
+
+def test_a_later_write_of_the_pipeline_stays_later(client):
+    fill(client, "list", 17_000)
+    *_, drained, length = ask(client, [("MULTI",), ("LRANGE", "c", 0, -1), ("DEL", "c"), ("EXEC",),
+                                       ("RPUSH", "c", "later")])
+    assert (drained[:12], length) in [(b"*2\r\n*17000\r\n", b":1\r\n"), (b"-ERR operati", b":17001\r\n")]
+    assert b"later" not in drained
+
+
+def test_small_nodes_drain_several_lists_at_once(tmp_path):
+    element, names = b"v" * 1000, "abcdef"
+    with Cluster(tmp_path, options=[WITH_REDIS, "--memory-limit=512MiB"]) as cluster, ExitStack() as stack:
+        clients = [stack.enter_context(cluster.followers()[0].redis()) for _ in names]
+        for name in names:
+            ask(clients[0], [("RPUSH", name, *[element] * 1000)] * 17)
+        for name, client in zip(names, clients):
+            client.send(encode("MULTI") + encode("LRANGE", name, 0, -1) + encode("DEL", name) + encode("EXEC"))
+        with ThreadPoolExecutor(len(names)) as pool:
+            answers = pool.map(lambda client: [client.read() for _ in range(4)][-1], clients)
+            assert [answer.count(element) or answer for answer in answers] == [17_000] * len(names)
