@@ -708,23 +708,11 @@ static int64_t restored_revision(const struct kv_node *node)
                                                       : -1;
 }
 
-void kv_node_status_get(struct kv_node *node, struct kv_node_status *ret_status)
+static void fill_machine_stats(const struct kv_node *node, struct kv_node_status *ret_status)
 {
     struct kv_machine_stats stats;
 
-    memset(ret_status, 0, sizeof *ret_status);
-    kv_replica_status(node->replica, &node->replica_status);
     kv_machine_stats(node->machine, &stats);
-    fill_replica_status(node, ret_status);
-    ret_status->machine_version = kv_machine_version(node->machine);
-    ret_status->awaits_version = kv_node_awaits_version(node);
-    kv_node_look_at_members(node, ret_status);
-    kv_node_upgrade_waits(node, ret_status->upgrade_waits, sizeof ret_status->upgrade_waits);
-    ret_status->node_id = node->options.node_id;
-    ret_status->revision = kv_machine_revision(node->machine);
-    ret_status->oldest_revision = kv_machine_oldest_revision(node->machine);
-    ret_status->restored_revision = restored_revision(node);
-    ret_status->cluster_time_ms = kv_machine_cluster_time_ms(node->machine);
     ret_status->keys = stats.keys;
     ret_status->data_bytes = stats.data_bytes;
     ret_status->history_bytes = stats.history_bytes;
@@ -740,9 +728,6 @@ void kv_node_status_get(struct kv_node *node, struct kv_node_status *ret_status)
     ret_status->cache_keys = stats.cache_keys;
     ret_status->evictions = stats.evictions;
     ret_status->keyspace = stats.keyspace;
-    ret_status->keyspace.unsaved_revisions =
-        (uint64_t)(ret_status->revision -
-                   kv_node_saved_revision(node, ret_status->snapshots_taken));
     ret_status->scripts = stats.scripts;
     ret_status->libraries = stats.libraries;
     ret_status->functions = stats.functions;
@@ -753,9 +738,29 @@ void kv_node_status_get(struct kv_node *node, struct kv_node_status *ret_status)
     ret_status->topics = stats.topics;
     ret_status->topic_messages = stats.topic_messages;
     ret_status->topic_bytes = stats.topic_bytes;
+    ret_status->unreclaimed_bytes = stats.unreclaimed_bytes;
+}
+
+void kv_node_status_get(struct kv_node *node, struct kv_node_status *ret_status)
+{
+    memset(ret_status, 0, sizeof *ret_status);
+    kv_replica_status(node->replica, &node->replica_status);
+    fill_machine_stats(node, ret_status);
+    fill_replica_status(node, ret_status);
+    ret_status->machine_version = kv_machine_version(node->machine);
+    ret_status->awaits_version = kv_node_awaits_version(node);
+    kv_node_look_at_members(node, ret_status);
+    kv_node_upgrade_waits(node, ret_status->upgrade_waits, sizeof ret_status->upgrade_waits);
+    ret_status->node_id = node->options.node_id;
+    ret_status->revision = kv_machine_revision(node->machine);
+    ret_status->oldest_revision = kv_machine_oldest_revision(node->machine);
+    ret_status->restored_revision = restored_revision(node);
+    ret_status->cluster_time_ms = kv_machine_cluster_time_ms(node->machine);
+    ret_status->keyspace.unsaved_revisions =
+        (uint64_t)(ret_status->revision -
+                   kv_node_saved_revision(node, ret_status->snapshots_taken));
     fill_channel_status(node, ret_status);
     kv_node_shards_status(node, &ret_status->shard);
-    ret_status->unreclaimed_bytes = stats.unreclaimed_bytes;
     kv_node_memory_report(node, &ret_status->memory);
     ret_status->entries_proposed = node->entries_proposed;
     ret_status->commands_proposed = node->commands_proposed;
