@@ -6,6 +6,7 @@
 #include "common/math/min_max.h"
 #include "proto/entry.h"
 #include "server/machine/commands/cluster/stage.h"
+#include "server/machine/commands/cluster/work.h"
 #include "server/machine/state/flush.h"
 #include "server/machine/state/hidden.h"
 #include "server/machine/state/retention.h"
@@ -16,8 +17,6 @@
 
 #include <stdlib.h>
 
-/* Of versions that are as much work as an element. */
-enum { WRITTEN_BYTES = 128 };
 enum { EVICT_PAUSE_MS = 100 };
 /* A round of kv_machine_reclaim() frees about so much if all pieces are small. */
 enum { ROUND_BYTES_MIN = 64 * KV_RECLAIM_PER_ENTRY, LARGE_ENTRY_BYTES = 4 * KV_MIB };
@@ -115,8 +114,7 @@ KV_INLINE bool kv_machine_execute(struct kv_machine *machine,
 
 uint64_t kv_machine_effort(const struct kv_machine *machine)
 {
-    return machine->store.work + machine->store.page_bytes / KV_BITMAP_ELEMENT_BYTES +
-           machine->store.written_bytes / WRITTEN_BYTES;
+    return kv_work_effort(machine);
 }
 
 void kv_machine_read(struct kv_machine *machine,

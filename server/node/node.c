@@ -8,6 +8,7 @@
 #include "server/machine/state/allowance.h"
 #include "server/machine/store/shards/table.h"
 #include "server/node/node_internal.h"
+#include "server/node/work/work.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -292,6 +293,7 @@ int kv_node_open(const struct kv_node_options *options,
         kv_machine_on_publish(node->machine, kv_topic_published, node);
         kv_channels_attach(node);
         kv_machine_on_trial(node->machine, kv_node_note_trial, node);
+        kv_node_observe_work(node);
         status = open_replica(node, ret_error);
         kv_node_version_heard(node);
     }

@@ -11,6 +11,7 @@
 #include "common/reached.h"
 #include "server/machine/events/messages.h"
 #include "server/node/node_internal.h"
+#include "server/node/work/work.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -392,6 +393,7 @@ void kv_node_replace_machine(struct kv_node *node, struct kv_machine *machine)
     kv_machine_on_wake(node->machine, kv_node_woken, node);
     kv_machine_on_unkept_reply(node->machine, kv_node_take_unkept_reply, node);
     kv_machine_on_trial(node->machine, kv_node_note_trial, node);
+    kv_node_observe_work(node);
     kv_machine_on_publish(node->machine, kv_topic_published, node);
     kv_machine_observe_scripts(node->machine, node->options.script_observer, 0);
     kv_topic_restarted(node);

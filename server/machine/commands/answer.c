@@ -5,6 +5,7 @@
 #include "common/math/min_max.h"
 #include "common/text/number.h"
 #include "proto/bytes.h"
+#include "server/machine/commands/cluster/work.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/commands/notices.h"
 #include "server/machine/commands/shards/slots.h"
@@ -36,13 +37,16 @@ int kv_machine_check_written(struct kv_machine *machine, uint64_t more, struct k
 uint64_t kv_page_elements(const struct kv_machine *machine)
 {
     const uint64_t most = machine->settings.work_elements;
+    const uint64_t own = machine->caller.work_max != 0 ? machine->caller.work_max : UINT32_MAX;
 
     /* A client of Redis cannot ask for the next page, and a write cannot be widened. */
     if (machine->narrow_elements > 0 ||
         (machine->store.writer == KV_WRITER_REDIS && !machine->reading)) {
-        return kv_min_u64(most, KV_WHOLE_ELEMENTS_MAX);
+        /* Some pages have half of this. They must exceed the user's bound, and not end early. */
+        return kv_min_u64(kv_min_u64(most, KV_WHOLE_ELEMENTS_MAX), 2 * (own + 1));
     }
-    return most <= KV_WORK_ELEMENTS_MAX ? most : KV_WORK_ELEMENTS_DEFAULT;
+    /* The other half of the user's bound is for a transaction around the page. */
+    return kv_min_u64(most <= KV_WORK_ELEMENTS_MAX ? most : KV_WORK_ELEMENTS_DEFAULT, own / 2);
 }
 
 uint64_t kv_reply_room(const struct kv_machine *machine)
@@ -385,6 +389,16 @@ check_flood(const struct kv_machine *machine, const Kv__Request *request, struct
                : 0;
 }
 
+static KV_INLINE int run_bounded(struct kv_machine *machine,
+                                 const struct kv_command *command,
+                                 const Kv__Request *request,
+                                 struct kv_answer *answer)
+{
+    const int status = command->run(machine, request, answer);
+
+    return machine->caller.work_max != 0 ? kv_work_check(machine, status, answer) : status;
+}
+
 /* What a write that failed had changed is taken back. No write changes both store and settings. */
 static int run_write(struct kv_machine *machine,
                      const struct kv_command *command,
@@ -398,7 +412,7 @@ static int run_write(struct kv_machine *machine,
     int status;
 
     kv_store_save(&machine->store, &point);
-    status = command->run(machine, request, answer);
+    status = run_bounded(machine, command, request, answer);
     if (status == 0 && is_flooded) {
         status = check_flood(machine, request, answer);
     }
@@ -454,14 +468,14 @@ static int run(struct kv_machine *machine,
     }
     kv_cover_begin(&machine->store.cover, request);
     status = cls == KV_COMMAND_WRITE ? run_write(machine, command, request, answer)
-                                     : command->run(machine, request, answer);
+                                     : run_bounded(machine, command, request, answer);
     kv_cover_end(&machine->store.cover);
     return status;
 }
 
 static void start_command(struct kv_machine *machine, enum kv_command_class cls)
 {
-    const uint64_t most = machine->settings.work_elements;
+    const uint64_t most = kv_work_limit(machine);
     const uint64_t trial = machine->trial_elements;
     const bool is_trial = trial > 0 && trial < most;
 
@@ -472,7 +486,7 @@ static void start_command(struct kv_machine *machine, enum kv_command_class cls)
     machine->store.is_trial = is_trial;
     kv_machine_reset_scratch(machine);
     machine->reading = cls == KV_COMMAND_READ;
-    machine->evictions_left = most;
+    machine->evictions_left = machine->settings.work_elements;
     machine->n_free_texts = 0;
     machine->may_overdraw = false;
 }
@@ -509,6 +523,9 @@ bool kv_machine_answer(struct kv_machine *machine,
     machine->is_in_command = machine->store.counts_lookups = false;
     machine->store.cache.read_scope = (struct kv_cache_scope){0};
     machine->store.writer = KV_WRITER_NONE;
+    if (machine->caller.has_work_rate) {
+        kv_work_report(machine, 1 + kv_work_effort(machine), cls == KV_COMMAND_WRITE);
+    }
     /* The read worker may have more memory for it. */
     machine->store.gave_up |= machine->store.is_trial && machine->store.held.was_exceeded;
     if (machine->engine) {

@@ -185,13 +185,6 @@ void kv_machine_evict(struct kv_machine *machine);
 /* Returns whether kv_machine_evict() has something to do. */
 bool kv_machine_must_evict(const struct kv_machine *machine);
 
-/* --- evict_streams.c --- */
-/* Tells whether records of DynamoDB streams may make room for a write. */
-bool kv_machine_may_evict_streams(const struct kv_machine *machine);
-/* Drops the oldest of these records for the running command, if that frees `needed_bytes`. The
- * command's savepoint covers the changes. */
-void kv_machine_evict_streams(struct kv_machine *machine, uint64_t needed_bytes);
-
 /* --- expire.c --- */
 /* Also counts the lease out of those of its owner. */
 void kv_machine_remove_lease(struct kv_machine *machine, struct kv_machine_lease *lease);
