@@ -630,6 +630,9 @@ kv_redis_render(const struct kv_redis_call *call, const Kv__Reply *reply, struct
     } else if (call->flush && call->request && !kv_redis_plan_piece(call, reply)) {
         kv_redis_write_error(out,
                              "ERR keys are added as fast as they are deleted: stop the writers");
+    } else if (call->flush && call->request && call->request->delete_->only_asks) {
+        /* The flush has taken effect, also if the question for its end has failed. */
+        kv_redis_write_text(out, "OK");
     } else if (reply->code != KV__CODE__OK && kv_redis_flush_has_deleted(call)) {
         /* NOPERM, NOAUTH and NOREPLICAS would say that nothing was done. */
         kv_redis_write_error(out,
