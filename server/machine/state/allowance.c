@@ -194,26 +194,21 @@ bool kv_allowance_was_short(const struct kv_machine *machine)
            machine->store.backlog.is_too_large;
 }
 
-static bool take_backlog_bytes(struct kv_machine *machine, uint64_t bytes)
+/* A removed key stays in the history until the end of the entry, and counts there. Beside that it
+ * takes KV_HELD_VERSION_BYTES. Together they may fill the store's memory and the allowance. */
+bool kv_allowance_take_backlog(struct kv_machine *machine, uint64_t n_keys)
 {
     struct kv_store *store = &machine->store;
-    const uint64_t left = machine->is_in_command
-                              ? less(store->held.max_bytes, kv_held_bytes(&store->held))
-                              : full_allowance(machine) + kv_allowance_loan(machine);
+    const uint64_t room =
+        kv_max_u64(machine->settings.memory_room_bytes, kv_settings_data_limit(&machine->settings));
+    const uint64_t of_script = store->held.script_bytes + store->held.scratch_bytes;
+    const uint64_t used = kv_machine_weighed_bytes(machine) + kv_store_oldest_bytes(store) +
+                          store->backlog.bytes + (machine->is_in_command ? of_script : 0);
 
-    store->backlog.is_too_large |= store->backlog.bytes + bytes > left;
-    store->backlog.bytes += store->backlog.is_too_large ? 0 : bytes;
+    store->backlog.is_too_large |=
+        room != 0 && used + n_keys * KV_HELD_ELEMENT_BYTES > room + full_allowance(machine);
+    store->backlog.bytes += store->backlog.is_too_large ? 0 : n_keys * KV_HELD_VERSION_BYTES;
     return !store->backlog.is_too_large;
-}
-
-bool kv_allowance_take_backlog(struct kv_machine *machine, const struct kv_record *record)
-{
-    return take_backlog_bytes(machine, KV_HELD_ELEMENT_BYTES + kv_record_key_size(record));
-}
-
-bool kv_allowance_take_backlog_keys(struct kv_machine *machine, uint64_t n)
-{
-    return take_backlog_bytes(machine, n * KV_HELD_ELEMENT_BYTES);
 }
 
 KV_INLINE bool kv_allowance_is_flooded(const struct kv_machine *machine)

@@ -42,12 +42,9 @@ void kv_allowance_lend_free_room(struct kv_machine *machine);
 void kv_allowance_grant(struct kv_machine *machine, uint64_t bytes);
 /* Returns whether the running write has failed in some part only for what it had to share. */
 bool kv_allowance_was_short(const struct kv_machine *machine);
-/* Counts the removal of a key of the backlog (store.h) that a write's range names. False: the entry
- * has no memory for it. The write is then undone, as one whose allowance was short. */
-struct kv_record;
-bool kv_allowance_take_backlog(struct kv_machine *machine, const struct kv_record *record);
-/* The same for n keys of unknown size. */
-bool kv_allowance_take_backlog_keys(struct kv_machine *machine, uint64_t n);
+/* Counts the removal of keys of the backlog (store.h) that a write's range names. False: the entry
+ * has no memory for them. The write is then undone, as one whose allowance was short. */
+bool kv_allowance_take_backlog(struct kv_machine *machine, uint64_t n_keys);
 /* Returns whether the running entry holds far more than the data limit. History is cut at the end
  * of an entry, so this is false at the start of the next one. */
 bool kv_allowance_is_flooded(const struct kv_machine *machine);

@@ -86,7 +86,7 @@ static int visit_walked(void *arg, const struct kv_record *record)
     if (!kv_due_is_key(visit->machine, record, visit->passed_ms)) {
         return 0;
     }
-    return kv_allowance_take_backlog(visit->machine, record)
+    return kv_allowance_take_backlog(visit->machine, 1)
                ? visit->fn(visit->machine, (struct kv_record *)(uintptr_t)record)
                : 1;
 }
@@ -102,7 +102,7 @@ static int visit_long_range(struct visit *visit, const Kv__KeyRange *range, uint
     if (machine->store.backlog.looks < n_due * LOOKS_PER_EXPIRY) {
         return kv_walk_keys(&machine->store, &walk);
     }
-    return kv_allowance_take_backlog_keys(machine, n_due) ? visit->fn(machine, NULL) : 1;
+    return kv_allowance_take_backlog(machine, n_due) ? visit->fn(machine, NULL) : 1;
 }
 
 static int visit_range(struct visit *visit, const Kv__KeyRange *range)

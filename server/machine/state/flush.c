@@ -146,7 +146,7 @@ static int remove_in_range(void *arg, const struct kv_record *record)
     if (!kv_flush_has(&machine->store, record)) {
         return 0;
     }
-    if (!kv_allowance_take_backlog(machine, record)) {
+    if (!kv_allowance_take_backlog(machine, 1)) {
         return 1;
     }
     kv_flush_remove(machine, record);
