@@ -19,10 +19,7 @@
 #include "server/node/node.h"
 #include "server/notify.h"
 #include "server/offline/deaths.h"
-#include "server/offline/export.h"
-#include "server/offline/inspect.h"
-#include "server/offline/recover.h"
-#include "server/offline/restore.h"
+#include "server/offline/tools.h"
 #include "server/ports.h"
 #include "server/process.h"
 #include "server/security.h"
@@ -760,17 +757,9 @@ int main(int argc, char **argv)
     int code;
 
     kv_standard_streams_open();
-    if (argc > 1 && strcmp(argv[1], "inspect") == 0) {
-        return kv_inspect_main(argc - 2, argv + 2);
-    }
-    if (argc > 1 && strcmp(argv[1], "restore") == 0) {
-        return kv_restore_main(argc - 2, argv + 2);
-    }
-    if (argc > 1 && strcmp(argv[1], "recover") == 0) {
-        return kv_recover_main(argc - 2, argv + 2);
-    }
-    if (argc > 1 && strcmp(argv[1], "export") == 0) {
-        return kv_export_main(argc - 2, argv + 2);
+    code = kv_tools_main(argc, argv);
+    if (code >= 0) {
+        return code;
     }
     if (kv_config_load(argc, argv, environ, &app.config, &action, &error) != 0 ||
         (action == KV_CONFIG_CHECK && kv_security_check(&app.config, &error) != 0) ||

@@ -20,7 +20,8 @@ set_property(TEST
     integration/redis_types integration/redis_users integration/rejoin integration/released integration/repair_from_set
     integration/running_clients integration/second_region integration/shard_backups integration/shard_commands
     integration/shard_links integration/shard_pubsub integration/short_history integration/silent_leader
-    integration/snapshots integration/stored integration/tls integration/vectors integration/work memory/counted
+    integration/snapshots integration/stored integration/tls integration/user_work
+    integration/vectors integration/work memory/counted
     memory/deletions memory/dynamodb_memory memory/memory memory/resharding memory/sizes memory/soak
     property/machine_expiry_test property/machine_list_test property/machine_packing_test
     property/machine_sessions_random_test property/machine_set_test property/machine_snapshot_damage_test

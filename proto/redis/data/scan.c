@@ -630,8 +630,7 @@ void kv_redis_translate_flush(struct kv_redis_call *call)
     call->is_lesson = true;
     /* For a client of the Redis port, Request.by_redis says the same. */
     command->keep_protected = call->version >= KV_PROTECT_VERSION || call->client->keeps_protected;
-    command->gradual =
-        call->version == 0 && call->client->machine_version >= KV_SINCE_LEAN_DELETIONS;
+    command->gradual = !call->version && call->client->machine_version >= KV_SINCE_LEAN_DELETIONS;
     command->ranges = spans;
     command->n_ranges = find_spans(call, kv_slice_of(NULL, 0), spans);
     if (is_all && command->n_ranges > 0) {
