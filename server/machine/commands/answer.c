@@ -360,6 +360,8 @@ bool kv_reply_is_cut(const Kv__Request *request, const Kv__Reply *reply)
         return false;
     case KV__REPLY__RESULT_GROUP_PENDING:
         return reply->group_pending->next != NULL;
+    case KV__REPLY__RESULT_SCRIPT_READ:
+        return reply->hint != NULL;
     case KV__REPLY__RESULT_TXN:
         return has_cut_reply(request->txn, reply->txn);
     default:

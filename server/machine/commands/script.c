@@ -726,6 +726,9 @@ int kv_run_script(struct kv_machine *machine, const Kv__Request *request, struct
         keep_for_later(machine, &run, &outcome);
     }
     answer->refusal = script.met;
+    if (is_read && forbids_writes(&script)) {
+        answer->reply.hint = &answer->refusal.hint; /* for kv_reply_is_cut() */
+    }
     answer->result.script = outcome.result;
     KV_ANSWER(answer, SCRIPT, script, script);
     answer->reply.result_case = is_read ? KV__REPLY__RESULT_SCRIPT_READ : KV__REPLY__RESULT_SCRIPT;

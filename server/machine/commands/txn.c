@@ -343,8 +343,30 @@ static bool aborts_all(const struct kv_machine *machine,
     return status == KV_NO_SPACE && txn->each_alone && machine->store.writer == KV_WRITER_REDIS;
 }
 
-/* The same; what it has changed is taken back when it fails, and its error is a reply. Fails itself
- * when not even that fits, or by aborts_all(). */
+/* Fails an operation that has succeeded only in part, if the later ones may rely on it. A group
+ * then goes one by one, so that its connection can keep the keys of a script that only reads. */
+static int check_whole(const struct kv_machine *machine,
+                       const Kv__Txn *txn,
+                       const Kv__Request *operation,
+                       struct kv_answer *answer)
+{
+    int status;
+
+    if (answer->reply.hint && txn->reply_limit > 0 && machine->store.writer == KV_WRITER_REDIS &&
+        operation->command_case == KV__REQUEST__COMMAND_SCRIPT_READ) {
+        return KV_TOO_LARGE;
+    }
+    if (!is_whole_or_nothing(machine, txn)) {
+        return 0;
+    }
+    status = kv_script_met_limit(answer);
+    return status == 0 && kv_reply_is_cut(operation, &answer->reply)
+               ? kv_reply_too_large(machine, answer, "read less in one transaction")
+               : status;
+}
+
+/* As run_operation(); what it has changed is taken back when it fails, and its error is a reply.
+ * Fails itself when not even that fits, or by aborts_all(). */
 static int run_alone(struct kv_machine *machine,
                      const Kv__Txn *txn,
                      const struct step *step,
@@ -364,11 +386,7 @@ static int run_alone(struct kv_machine *machine,
 
     kv_store_save(&machine->store, &point);
     status = run_operation(machine, step, room, answer);
-    if (status == 0 && is_whole_or_nothing(machine, txn)) {
-        status = kv_reply_is_cut(step->request, &answer->reply)
-                     ? kv_reply_too_large(machine, answer, "read less in one transaction")
-                     : kv_script_met_limit(answer);
-    }
+    status = status ? status : check_whole(machine, txn, step->request, answer);
     if (status == 0 && !machine->reading) {
         kv_machine_evict_for_changes(machine, &point, live_bytes);
         status = kv_machine_check_space(machine, &point, live_bytes, &answer->refusal);
