@@ -4,8 +4,8 @@ Each command of the tables meets each setting that is a limit, at each place whe
 it. Each fixed limit has a request that exceeds it (whole/). A command or a row of the manual's
 limits without a case fails. No node of 512 MiB may die, and no leader may lose its term.
 
-A plain run sends a seeded share to one node. KV_LONG sends all cases to a follower of three nodes,
-and adds the limits whose default size takes time."""
+A plain run sends a seeded share to one node. KV_LONG sends all cases to three nodes, and adds the
+limits whose default size takes time."""
 
 import contextlib
 import socket
@@ -22,16 +22,19 @@ from whole import of_dynamodb, of_etcd, of_kvd, of_memcached, of_redis, rows
 from whole.judge import CHANNEL, LOWERED, NO_LIMIT, Judge
 
 SHARE = 1 if LONG else 0.04
-# These have all their cases in each run: a read, a pop and a write.
-ALWAYS = ("lrange @list 0 -1", "lpop @list 99000", "setex new 1000 BIG")
+# These have all their cases in each run: a read, a pop, a write and a script.
+ALWAYS = ("lrange @list 0 -1", "lpop @list 99000", "setex new 1000 BIG", "fcall_ro f 1 @zset")
 LIMITS = set(LOWERED) - {NO_LIMIT}
 OF_CLUSTER = of_kvd.of_cluster()
 
 
 @pytest.fixture(name="judge")
-def judge_fixture(tmp_path) -> Iterator[Judge]:
+def judge_fixture(request, tmp_path) -> Iterator[Judge]:
+    """A follower's network threads learn of a setting late, so it gets only the fixed limits."""
     with capped.Cluster(tmp_path, 512 * MIB, nodes=3 if LONG else 1) as cluster:
-        with contextlib.closing(Judge(cluster)) as judge:
+        is_fixed = LONG and "limits_of" in request.node.name
+        node = cluster.followers()[0] if is_fixed else cluster.leader()
+        with contextlib.closing(Judge(node)) as judge:
             yield judge
 
 
@@ -49,6 +52,8 @@ def test_each_row_of_limits_has_cases(page: str) -> None:
 @pytest.fixture(name="redis_cases")
 def redis_cases_fixture(judge: Judge, redis: str) -> Iterator[of_redis.Cases]:
     with judge.node.redis() as ours, Resp(redis, 60) as theirs, Resp(redis) as subscriber:
+        # It counts in the answers of PUBLISH, and reads no message.
+        theirs.call("config", "set", "client-output-buffer-limit", "pubsub 0 0 0")
         subscriber.call("subscribe", CHANNEL)
         yield of_redis.Cases(ours, theirs)
 

@@ -6,7 +6,7 @@ import dataclasses
 from collections.abc import Callable, Iterable, Iterator, Set
 from typing import Any, NamedTuple
 
-from kvcluster import Cluster, kv
+from kvcluster import Node, kv
 
 CHANNEL = "news"
 # What a full store or a quota still has room for: a small write, but no large one.
@@ -47,9 +47,8 @@ class Judge:
     Without a peer, kvd's own answer with the default settings stands for the peer's. Where a fixed
     limit has no peer either, any answer without an error does."""
 
-    def __init__(self, cluster: Cluster) -> None:
-        self.cluster = cluster
-        self.node = (cluster.followers() or [cluster.leader()])[0]
+    def __init__(self, node: Node) -> None:
+        self.node, self.cluster = node, node.cluster
         self.client = self.node.client()
         self.publisher, self.subscriber = self.node.redis(), self.node.redis()
         self.subscriber.call("subscribe", CHANNEL)
@@ -80,6 +79,9 @@ class Judge:
         last = b"*3\r\n$7\r\nmessage\r\n$4\r\nnews\r\n$3\r\nend\r\n"
         return list(iter(self.subscriber.read, last))
 
+    def configure(self, name: str, value: int) -> None:
+        self.ask(config_set={"name": name, "value": value})
+
     @contextlib.contextmanager
     def lowered(self, limit: str) -> Iterator[None]:
         if limit.startswith("quota"):
@@ -91,12 +93,12 @@ class Judge:
             self.ask(quota_set={"quota": {}, "remove": True})
         elif limit in LOWERED_SETTINGS or limit == "data-limit":
             usual = self.ask(config_get={"name": limit}).config_get.entry.value
-            status = self.status()  # after a read, for which the node has applied all writes
+            status = self.status()
             live_bytes = status.used_bytes - status.history_bytes
             value = LOWERED_SETTINGS.get(limit, live_bytes + ROOM_BYTES)
-            self.ask(config_set={"name": limit, "value": value})
+            self.configure(limit, value)
             yield
-            self.ask(config_set={"name": limit, "value": usual})
+            self.configure(limit, usual)
         else:
             yield
 

@@ -24,7 +24,7 @@ def lengths_of(message) -> list[int] | None:
     """Returns the lengths of all lists. None: a list is a page, and its reply says so."""
     lengths = []
     for field, value in message.ListFields():
-        if field.name in ("more", "key_history"):  # the versions grow with each case
+        if field.name in ("more", "next", "key_history"):  # the versions grow with each case
             return None
         values = list(value) if field.label == field.LABEL_REPEATED else [value]
         inner = [lengths_of(one) for one in values] if field.message_type else []

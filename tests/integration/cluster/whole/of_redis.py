@@ -53,6 +53,9 @@ PLACES: dict[str, Callable[[Words, Words], list[Words]]] = {
     "pipeline of MULTIs": lambda words, keys: multi(words) + multi(("del", "absent", *keys)),
 }
 
+# Here a script catches the error of a full store and then writes, as it can in Redis.
+GO_ON_WHEN_FULL = ("first pcall", "pcall before a message")
+
 # ---------------------------------------------------------------- keys
 
 # Above work-limit in number, and with the padding above reply-limit in size.
@@ -272,7 +275,8 @@ def large_limits() -> Iterator[Command]:
     yield exceeding("reply", "smembers", "a", fill=filled("sadd", "a", 17))
     yield exceeding("reply", "spop", "a", 17000, fill=filled("sadd", "a", 17))
     yield exceeding("reply", "zrange", "a", 0, -1, fill=filled("zadd", "a", 17, 1))
-    yield exceeding("whole reply", "mget", *["a"] * 130, fill=(("set", "a", value[:MIB]),))
+    field = (("hset", "a", "f", value[:MIB]),)
+    yield exceeding("whole reply", "hmget", "a", *["f"] * 130, fill=field)
     yield exceeding("memory", "sunionstore", "b", "a", "set", fill=filled("sadd", "a", 70))
     numbers = tuple(("sadd", "a", *range(at, at + 50_000)) for at in range(0, 400_000, 50_000))
     yield exceeding("memory", "sort", "a", "store", "b", fill=numbers)
@@ -305,7 +309,9 @@ def answer_of(server: Resp, name: str, commands: list[Words]) -> Answer:
         kept = [line for line in lines if re.fullmatch(rb"\*\d+", line)]
     else:
         kept = sorted(line for line in lines if line not in errors)
-    return Answer((len(errors), hash(tuple(kept))), bool(errors), errors or lines[:20])
+    # XREAD refuses with a shorter answer, and its client reads on from the last id.
+    may_be_refused = bool(errors) or name.startswith("xread ")
+    return Answer((len(errors), hash(tuple(kept))), may_be_refused, errors or lines[:20])
 
 
 class Cases:
@@ -347,8 +353,11 @@ class Cases:
             ask(server.connection, command.fill)
         has_peer = self.is_in_peer(command, keys)
         reads = b"+readonly" in self.ours.connection.call("command", "info", command.words[0])
+        reads = reads and command.words[0] != "eval_ro"  # it goes through the log, as a write does
         present = [key for key in keys if key in FILL or command.fill][:2]
         for limit, place in pairs:
+            if limit == "data-limit" and place in GO_ON_WHEN_FULL and not has_peer:
+                continue
             # The commands of a pipeline are independent, except a read and writes of its keys.
             deleted = ("victim", *present) if "pipeline" not in place else present * reads
             sent = PLACES[place](command.words, deleted)
