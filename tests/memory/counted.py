@@ -36,7 +36,7 @@ SMALL_REPLY_BYTES = 64 << 10
 
 NODE_BYTES = 512 * MIB
 # Huge pages that are ready ahead, the log's buffers, and the copies that ref.c allows.
-NODE_SLACK_BYTES = 24 * MIB
+NODE_SLACK_BYTES = 32 * MIB
 REQUEST_COPIES = 6  # KV_REQUEST_COPIES
 # Each of these is several commands of the log.
 IN_PIECES = ("flush", "lease_revoke")

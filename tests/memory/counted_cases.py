@@ -26,6 +26,7 @@ Request = tuple[str, bytes]
 # Forms that look at much, and answer or store little. The notation is that of redis_cases. Also,
 # v# is a value, e# is every second m#, and @named stands for a key with each name m#.
 REDIS = """
+bitop not new @pages
 blpop @list 1
 brpop @list 1
 eval EACH 1 @set

@@ -6,8 +6,8 @@
 
 /* Each comparison of a reference unpacks its row, so a copy is faster. */
 enum {
-    COPIED_BYTES_MAX = 48,           /* fit into what an element of work counts */
-    PLAIN_COPIES_BYTES = 4 * KV_MIB, /* of a command; the node's reserve covers them */
+    COPIED_BYTES_MAX = 48,            /* fit into what an element of work counts */
+    PLAIN_COPIES_BYTES = 16 * KV_MIB, /* of a command: as much as those of a reply take */
     UNPACK_STEPS = 2,
 };
 _Static_assert(KV_TABLE_ROWS_MAX <= 1 << 14, "a reference holds the row");
