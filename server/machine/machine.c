@@ -84,8 +84,7 @@ KV_INLINE bool kv_machine_execute(struct kv_machine *machine,
         kv_machine_expire(machine, KV_EXPIRE_PIECES_BESIDE);
     }
     machine->store.backlog.request = request;
-    if ((machine->has_backlog || machine->store.flushed.n > 0) &&
-        !kv_store_is_halted(&machine->store) &&
+    if (machine->has_backlog && !kv_store_is_halted(&machine->store) &&
         kv_command_validate(request, &machine->settings, &unused) == 0) {
         kv_machine_expire_named(machine, request);
     }
