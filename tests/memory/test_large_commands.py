@@ -13,7 +13,7 @@ from resp import ask, encode
 
 pytestmark = pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer has its own memory")
 
-REFUSAL = re.compile(rb"-OOM|data-limit|reply-limit|read-bytes|free memory")
+REFUSAL = re.compile(rb"-OOM|data-limit|reply-limit|read-bytes|free memory|the node can hold")
 
 
 def with_many(n):
