@@ -141,6 +141,9 @@ INLINED void put_message(struct writer *writer,
         size = put_inner(writer, type, message, at + 1);
         if (size >= 0x80) {
             memmove(at + kv_varint_size(size), at + 1, size);
+            if (writer->has_steps) {
+                kv_fiber_step_by(size / KV_FIBER_STEP_BYTES);
+            }
         }
     } else if (writer->mode == MEASURE_AND_WRITE && is_last) {
         size = put_filling(writer, message);

@@ -301,7 +301,18 @@ static bool is_one_copy(const Kv__Reply *reply, size_t size)
             reply->result_case == KV__REPLY__RESULT_EXPIRE);
 }
 
-void kv_server_on_reply(void *arg, struct kv_op *op, const Kv__Reply *reply)
+/* Tells whether even the size of a write's reply takes long to find. Its client has claimed the
+ * memory for such a reply. */
+static bool is_long_reply(const struct kv_op *op, const Kv__Reply *reply)
+{
+    enum { QUICK_REPLIES_MAX = 16384 };
+
+    return (op->request->reply_mib > 0 || (reply->result_case == KV__REPLY__RESULT_TXN &&
+                                           reply->txn->n_replies > QUICK_REPLIES_MAX)) &&
+           reply->code == KV__CODE__OK && op->cls == KV_COMMAND_WRITE && op->render;
+}
+
+static KV_INLINE void answer_reply(void *arg, struct kv_op *op, const Kv__Reply *reply)
 {
     struct kv_net_request *request = (struct kv_net_request *)op;
     const size_t estimate =
@@ -321,6 +332,14 @@ void kv_server_on_reply(void *arg, struct kv_op *op, const Kv__Reply *reply)
         return;
     }
     add_reply(request, reply, size);
+}
+
+void kv_server_on_reply(void *arg, struct kv_op *op, const Kv__Reply *reply)
+{
+    if (!is_long_reply(op, reply) ||
+        !kv_render_long_later(arg, (struct kv_net_request *)op, reply)) {
+        answer_reply(arg, op, reply);
+    }
 }
 
 static void note_revision(struct kv_server *server, int64_t revision)

@@ -144,7 +144,10 @@ struct kv_op {
     bool is_paced;    /* a range with so much credit that it waits for room, as subscriptions do */
     bool is_slow;     /* a long read that has needed more than KV_READ_SLICES_MAX */
     bool skips_turn;  /* a long read that does not begin in the turn in which it came */
-    bool is_report;   /* a write of the node itself */
+    /* A large MULTI from another node: `request` has no operations. They are decoded when it runs.
+     */
+    bool is_packed;
+    bool is_report;     /* a write of the node itself */
     bool is_sent_again; /* so that the log may have it already */
     bool was_held;      /* for a takeover, which happens once; the submitter may set it */
     uint32_t elements;  /* that a write will touch, as it was told when it came */

@@ -5,9 +5,9 @@
 #include "common/budget.h"
 #include "common/math/min_max.h"
 #include "common/reached.h"
-#include "proto/entry.h"
 #include "proto/frame.h"
 #include "proto/unpack.h"
+#include "proto/wire.h"
 #include "server/node/node_internal.h"
 
 #include <inttypes.h>
@@ -17,7 +17,11 @@
 enum {
     FORWARD_COMMANDS_MAX = KV_NET_SLICES_MAX, /* a slice each */
     FORWARD_BYTES_MAX = 4 * 1024 * 1024,
-    REPLIES_BYTES_FLUSH = 1024 * 1024
+    REPLIES_BYTES_FLUSH = 1024 * 1024,
+    /* Of a MULTI that is decoded on arrival, in one turn: 5 ms for the shortest commands. */
+    DECODED_TXN_BYTES_MAX = 512 * 1024,
+    BY_REDIS_FIELD = 6,
+    COMPRESSED_FIELD = 8,
 };
 
 /* ---------------------------------------------------------------- on the follower */
@@ -285,7 +289,7 @@ void kv_node_flush_replies(struct kv_node *node)
     }
 }
 
-/* A full MULTI with its watched keys has more structs than a native request may have. */
+/* A MULTI with its watched keys has more structs than a native request may have. */
 static size_t multi_bytes_max(void)
 {
     return kv_max_u64(2 * KV_DECODED_BYTES_MAX,
@@ -395,33 +399,78 @@ static bool fits_memory(size_t size)
            (kv_budget_fits_write(size) && kv_budget_pressure() < KV_BUDGET_FLOODED);
 }
 
+/* Finds the field of a transaction from the Redis port that is compressed or long. Its node has
+ * bounded its memory. */
+static bool find_large_multi(struct kv_slice request, struct kv_slice *ret_field)
+{
+    struct kv_wire_field field, inner;
+    bool is_by_redis = false;
+
+    for (const uint8_t *at = request.data; kv_wire_next(&request, &field); at = request.data) {
+        is_by_redis = is_by_redis || field.number == BY_REDIS_FIELD;
+        if (field.number == KV__REQUEST__COMMAND_TXN && is_by_redis) {
+            struct kv_slice txn = field.bytes;
+
+            *ret_field = kv_slice_of(at, (size_t)(request.data - at));
+            return txn.size > DECODED_TXN_BYTES_MAX ||
+                   (kv_wire_next(&txn, &inner) && inner.number == COMPRESSED_FIELD);
+        }
+    }
+    return false;
+}
+
+/* Returns the request with an empty transaction in place of the field, or NULL. */
+static const Kv__Request *
+unpack_without(struct kv_arena *arena, struct kv_slice request, struct kv_slice field)
+{
+    static const Kv__Txn empty = KV__TXN__INIT;
+    const size_t before = (size_t)(field.data - request.data), size = request.size - field.size;
+    uint8_t *rest = kv_arena_alloc(arena, size);
+    Kv__Request *head;
+
+    if (!rest) {
+        return NULL;
+    }
+    memcpy(rest, request.data, before);
+    memcpy(rest + before, field.data + field.size, size - before);
+    head = kv_proto_unpack_in(arena, &kv__request__descriptor, kv_slice_of(rest, size));
+    if (head) {
+        head->command_case = KV__REQUEST__COMMAND_TXN;
+        head->txn = (Kv__Txn *)(uintptr_t)&empty;
+    }
+    return head;
+}
+
 /* Decodes a command into the batch's arena; NULL: it is no request, or there is no memory. */
 static struct remote_op *decode_remote(struct remote_batch *batch, struct kv_slice bytes)
 {
     struct remote_op *remote;
+    const uint8_t *kept;
+    struct kv_slice txn;
+    const bool stays_packed = bytes.size > KV_NET_LARGE_BYTES && find_large_multi(bytes, &txn);
     struct kv_error error;
     bool unknown;
 
     if (!fits_memory(bytes.size) ||
-        kv_proto_scan(&kv__request__descriptor, bytes, multi_bytes_max(), &unknown, &error) != 0) {
+        (!stays_packed &&
+         kv_proto_scan(&kv__request__descriptor, bytes, multi_bytes_max(), &unknown, &error) !=
+             0)) {
         return NULL;
     }
     remote = kv_arena_alloc(&batch->arena, sizeof *remote);
-    if (!batch->has_message) {
-        bytes.data = kv_arena_copy(&batch->arena, bytes.data, bytes.size);
-    }
-    if (!remote || !bytes.data) {
+    kept = batch->has_message ? bytes.data : kv_arena_copy(&batch->arena, bytes.data, bytes.size);
+    if (!remote || !kept) {
         return NULL;
     }
     memset(remote, 0, sizeof *remote);
     remote->batch = batch;
     remote->op.remote = remote;
-    remote->op.bytes = bytes;
-    remote->op.request = kv_proto_unpack_in(&batch->arena, &kv__request__descriptor, bytes);
-    if (remote->op.request && kv_entry_is_compressed(remote->op.request)) {
-        /* unreached: only the Redis port compresses, see test_redis_memory_limits */
-        remote->op.request = kv_entry_expand(remote->op.request, &batch->arena);
-    }
+    remote->op.bytes = kv_slice_of(kept, bytes.size);
+    remote->op.is_packed = stays_packed;
+    remote->op.request =
+        stays_packed
+            ? unpack_without(&batch->arena, bytes, txn)
+            : kv_proto_unpack_in(&batch->arena, &kv__request__descriptor, remote->op.bytes);
     kv_budget_charge(KV_BUDGET_REQUESTS, (int64_t)(batch->arena.used_bytes - batch->charged_bytes));
     batch->charged_bytes = batch->arena.used_bytes;
     return remote->op.request ? remote : NULL;
@@ -450,7 +499,8 @@ static bool submit_remote(struct kv_node *node,
         return false;
     }
     remote->forward_id = forward_id;
-    remote->op.cls = kv_command_classify(remote->op.request);
+    remote->op.cls =
+        remote->op.is_packed ? KV_COMMAND_WRITE : kv_command_classify(remote->op.request);
     remote->op.deadline_ns = kv_node_now_ns(node) + (uint64_t)deadline_ms * 1000000;
     batch->n_left++;
     kv_node_submit(node, &remote->op);

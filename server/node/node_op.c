@@ -15,6 +15,8 @@
 #include <string.h>
 
 enum { LONG_WRITE_MS = 60000, EXPIRE_INTERVAL_MS = 20, EXPIRE_TURN_OPS = 8192 };
+/* Of a transaction whose reply is packed without a pause: about 1 ms. */
+enum { QUICK_REPLIES_MAX = 16384 };
 
 /* The listener counts its writes that wait, and its subscriptions that are not live. */
 static KV_INLINE void count(const struct kv_op *op, size_t more)
@@ -247,6 +249,28 @@ static void doubt_refusal(Kv__Reply *reply)
     }
 }
 
+/* On the fiber: sends the reply of a large MULTI to its node. Others may use node->reply_buf during
+ * a pause. False: the reply exceeds a frame, or there is no memory. */
+static bool finish_in_steps(struct kv_node *node, struct kv_op *op, const Kv__Reply *reply)
+{
+    uint8_t *packed;
+    size_t size;
+
+    node->slice.op = op;
+    size = kv_proto_size_in_steps(&reply->base);
+    packed = size <= node->reply_buf.max_size ? malloc(size) : NULL;
+    if (packed) {
+        kv_fiber_prepare_copy(packed, size);
+        kv_proto_pack_in_steps(&reply->base, packed);
+    }
+    node->slice.op = NULL;
+    if (packed) {
+        kv_node_finish_packed(node, op, kv_slice_of(packed, size));
+    }
+    free(packed);
+    return packed != NULL;
+}
+
 void kv_node_finish(struct kv_node *node, struct kv_op *op, Kv__Reply *reply)
 {
     size_t size;
@@ -265,6 +289,11 @@ void kv_node_finish(struct kv_node *node, struct kv_op *op, Kv__Reply *reply)
         } else if (report_of(op)->keeps_reply) {
             report_of(op)->reply = kv_proto_pack_in(&report_of(op)->arena, &reply->base);
         }
+        return;
+    }
+    /* Only the machine answers with a result, so that reply comes on the fiber. */
+    if (reply->result_case == KV__REPLY__RESULT_TXN && reply->txn->n_replies > QUICK_REPLIES_MAX &&
+        finish_in_steps(node, op, reply)) {
         return;
     }
     size = kv_proto_size(&reply->base);

@@ -367,7 +367,7 @@ static void refuse_for_room(struct kv_node *node, enum kv_op_state state)
     while (op) {
         struct kv_op *next = op->next;
 
-        if (!node->replica_status.can_write || kv_command_grows(op->request)) {
+        if (!node->replica_status.can_write || op->is_packed || kv_command_grows(op->request)) {
             KV_REACHED("no-space");
             fail_for_room(node, op);
         }
@@ -558,8 +558,15 @@ static bool execute(struct kv_node *node,
     node->commands_applied++;
     node->slice.op = op;
     kv_node_allow_pauses(node);
-    if (op) {
-        if (run(node, op->request, bytes.size, on_reply, &target)) {
+    if (op && !op->is_packed) {
+        request = op->request;
+    } else {
+        request =
+            request ? request : kv_proto_unpack_in(&node->arena, &kv__request__descriptor, bytes);
+        request = request ? kv_machine_expand(request, &node->arena) : NULL;
+    }
+    if (op && request) {
+        if (run(node, request, bytes.size, on_reply, &target)) {
             return false;
         }
         if (term == node->led_term) {
@@ -569,18 +576,11 @@ static bool execute(struct kv_node *node,
         }
         return true;
     }
-    request = request ? request : kv_proto_unpack_in(&node->arena, &kv__request__descriptor, bytes);
-    if (request && kv_entry_is_compressed(request)) {
-        /* unreached: only the Redis port compresses, see test_redis_memory_limits */
-        request = kv_machine_expand(request, &node->arena);
-    }
-    if (request) {
-        if (!run(node, request, bytes.size, NULL, NULL) && term != 0) {
-            /* Its client has left meanwhile. */
-            kv_node_wait_left(node, request->session);
-        }
-    } else {
+    if (!request) {
         execute_unbounded(node, bytes);
+    } else if (!run(node, request, bytes.size, NULL, NULL) && term != 0) {
+        /* Its client has left meanwhile. */
+        kv_node_wait_left(node, request->session);
     }
     return false;
 }

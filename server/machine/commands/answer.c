@@ -413,6 +413,9 @@ static int run_write(struct kv_machine *machine,
     struct kv_store_point point;
     int status;
 
+    if (request->command_case == KV__REQUEST__COMMAND_TXN) {
+        kv_prepare_txn(machine, request->txn);
+    }
     kv_store_save(&machine->store, &point);
     status = run_bounded(machine, command, request, answer);
     if (status == 0 && is_flooded) {

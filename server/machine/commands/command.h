@@ -374,6 +374,9 @@ int kv_compare(struct kv_machine *machine,
                bool *ret_holds) KV_MUST_CHECK;
 
 /* --- txn.c --- */
+/* Runs before a write that is a transaction. A long MULTI borrows what the data limit has free, and
+ * history gives way to it. */
+void kv_prepare_txn(struct kv_machine *machine, const Kv__Txn *txn);
 /* Runs a valid request as an operation of a transaction with each_alone: its failure is taken back,
  * and is its reply. Fails itself only when a read on trial gives up. */
 int kv_run_alone(struct kv_machine *machine,

@@ -6,12 +6,15 @@
  * A transaction within one is an operation like others. How deep they go is checked before anything
  * looks into them, so the recursion here is bounded by KV_TXN_DEPTH_MAX. */
 #include "common/assert.h"
+#include "common/fiber.h"
+#include "common/math/min_max.h"
 #include "proto/pack.h"
 #include "proto/unpack.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/commands/notices.h"
 #include "server/machine/commands/script.h"
 #include "server/machine/commands/shards/slots.h"
+#include "server/machine/state/retention.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -25,6 +28,7 @@ enum {
     SHORT_BRANCH_OPERATIONS = 4096,
     COPIED_REPLY_BYTES_MAX = 64,
     COPY_BYTES = 192,
+    WRITE_BYTES = 640, /* that a small write in such a branch takes in all */
     COPIES_VERSION = 12,
 };
 _Static_assert(sizeof(struct kv_answer) <= ANSWER_BYTES + KV_HELD_ELEMENT_BYTES, "it is counted");
@@ -95,6 +99,7 @@ static int check_branch(
             check->ret_error, KV_TOO_LARGE, "the transaction has more than %u operations", most);
     }
     for (size_t i = 0; i < n && status == 0; i++) {
+        kv_fiber_step();
         status = check_operation(check, operations[i], depth);
         if (status != 0) {
             prefix_error(check->ret_error, what, i);
@@ -503,6 +508,20 @@ static int run_branch(struct kv_machine *machine,
     }
     KV_ANSWER(answer, TXN, txn, txn);
     return 0;
+}
+
+void kv_prepare_txn(struct kv_machine *machine, const Kv__Txn *txn)
+{
+    if (txn->n_then > SHORT_BRANCH_OPERATIONS && is_whole_or_nothing(machine, txn)) {
+        const uint64_t own = kv_allowance_bytes(&machine->settings);
+        const uint64_t wanted =
+            kv_min_u64(txn->n_then * WRITE_BYTES, KV_ALLOWANCE_BORROWING_BYTES_MAX);
+
+        if (wanted > kv_max_u64(own, machine->store.held.max_bytes)) {
+            kv_retention_make_room(machine, wanted - own);
+        }
+        kv_allowance_lend_free_room(machine);
+    }
 }
 
 int kv_run_txn(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)

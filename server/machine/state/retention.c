@@ -104,10 +104,9 @@ static enum cut choose_cut(struct kv_machine *machine, uint64_t room_bytes)
     return n_short > most ? CUT_SHORT : CUT_NOTHING;
 }
 
-static void cut(struct kv_machine *machine, uint64_t work_max)
+static void cut(struct kv_machine *machine, uint64_t room_bytes, uint64_t work_max)
 {
     struct kv_store *store = &machine->store;
-    const uint64_t room_bytes = kv_machine_history_room(machine);
     uint64_t work = 0;
 
     for (;; kv_fiber_step()) {
@@ -137,7 +136,18 @@ void kv_retention_end_entry(struct kv_machine *machine)
     if (machine->entry_changed && machine->store.revision > history->oldest_revision) {
         kv_history_mark(history, machine->store.revision, machine->cluster_time_ms);
     }
-    cut(machine, machine->store.past.work_per_entry + 2 * n_events);
+    cut(machine,
+        kv_machine_history_room(machine),
+        machine->store.past.work_per_entry + 2 * n_events);
+}
+
+void kv_retention_make_room(struct kv_machine *machine, uint64_t bytes)
+{
+    const uint64_t room_bytes = kv_machine_history_room(machine);
+
+    if (!machine->entry_changed) {
+        cut(machine, room_bytes - kv_min_u64(bytes, room_bytes), 0);
+    }
 }
 
 void kv_retention_cut_short(struct kv_machine *machine, int64_t revision)

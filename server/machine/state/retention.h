@@ -17,6 +17,9 @@ enum { KV_SHORT_HISTORY_VERSION = 12 }; /* short-history and holds exist, and ma
 void kv_retention_follow_setting(struct kv_machine *machine);
 /* Ends an entry: marks its revisions, and cuts what is over a limit. */
 void kv_retention_end_entry(struct kv_machine *machine);
+/* Cuts history until the data limit has so many bytes free. Does nothing if the entry has changed
+ * the store: its events have not reached their watchers. */
+void kv_retention_make_room(struct kv_machine *machine, uint64_t bytes);
 /* Cuts the short history up to the revision, by whole marks and despite holds. */
 void kv_retention_cut_short(struct kv_machine *machine, int64_t revision);
 /* Returns the cluster time at which an entry can cut short history; INT64_MAX: none must. */

@@ -2,6 +2,7 @@
 
 #include "common/budget.h"
 #include "common/fiber.h"
+#include "common/memory/blocks.h"
 #include "proto/pack.h"
 #include "proto/unpack.h"
 #include "server/machine/state/changes.h"
@@ -17,8 +18,8 @@ struct kv_rendering {
     struct kv_buf answer;
     int64_t revision;
     bool is_complete;
-    size_t size;
-    uint8_t packed[];
+    bool is_packing; /* the fiber that applies the write has paused in kv_render_long_later() */
+    struct kv_buf packed;
 };
 
 /* ---------------------------------------------------------------- on the fiber */
@@ -31,8 +32,10 @@ static void render_first(void *arg)
     const Kv__Reply *reply;
 
     (void)kv_fiber_allow(KV_APPLY_STEPS);
-    reply = kv_proto_unpack_in(
-        &rendering->arena, &kv__reply__descriptor, kv_slice_of(rendering->packed, rendering->size));
+    reply = rendering->packed.data ? kv_proto_unpack_in(&rendering->arena,
+                                                        &kv__reply__descriptor,
+                                                        kv_buf_slice(&rendering->packed))
+                                   : NULL;
     rendering->is_complete = reply && op->render(op, reply, &rendering->answer) == 0;
 }
 
@@ -51,10 +54,9 @@ static void steps_used(void *arg)
 
 /* ---------------------------------------------------------------- the queue */
 
-/* Returns the place for a packed reply of this size; NULL: no memory. It counts as an answer on its
- * way, and so the queue has the limit of these. */
-static uint8_t *
-add(struct kv_server *server, struct kv_net_request *request, size_t size, int64_t revision)
+/* NULL: no memory. */
+static struct kv_rendering *
+add(struct kv_server *server, struct kv_net_request *request, int64_t revision)
 {
     static const struct kv_fiber_ops ops = {render_first, steps_used};
     struct kv_renderer *renderer = &server->renderer;
@@ -63,18 +65,30 @@ add(struct kv_server *server, struct kv_net_request *request, size_t size, int64
     if (!renderer->fiber && kv_fiber_open(&ops, server, &renderer->fiber) != 0) {
         return NULL;
     }
-    rendering = malloc(sizeof *rendering + size);
+    rendering = malloc(sizeof *rendering);
     if (!rendering) {
         return NULL;
     }
-    *rendering = (struct kv_rendering){.request = request, .revision = revision, .size = size};
+    *rendering = (struct kv_rendering){.request = request, .revision = revision};
     kv_arena_init(&rendering->arena, KV_REPLY_MEMORY_BYTES_MAX);
     kv_buf_init(&rendering->answer, KV_NET_ANSWER_BYTES_MAX);
+    kv_buf_init(&rendering->packed, KV_NET_ANSWER_BYTES_MAX);
     *(renderer->first ? &renderer->last->next : &renderer->first) = rendering;
     renderer->last = rendering;
     request->conn->room->n_renderings++;
-    kv_budget_charge(KV_BUDGET_REPLIES, (int64_t)size);
-    return rendering->packed;
+    return rendering;
+}
+
+/* Returns the place for the packed reply. It counts as an answer on its way, and so the queue has
+ * the limit of these. NULL: no memory, which the client is told. */
+static uint8_t *make_place(struct kv_rendering *rendering, size_t size)
+{
+    struct kv_buf *packed = &rendering->packed;
+
+    packed->data = malloc(size);
+    packed->size = packed->capacity = packed->data ? size : 0;
+    kv_budget_charge(KV_BUDGET_REPLIES, (int64_t)packed->size);
+    return packed->data;
 }
 
 static void answer_first(struct kv_server *server)
@@ -83,12 +97,13 @@ static void answer_first(struct kv_server *server)
 
     server->renderer.first = rendering->next;
     rendering->request->conn->room->n_renderings--;
-    kv_budget_charge(KV_BUDGET_REPLIES, -(int64_t)rendering->size);
+    kv_budget_charge(KV_BUDGET_REPLIES, -(int64_t)rendering->packed.size);
     kv_net_answer_with(rendering->request,
                        KV__CODE__OK,
                        rendering->revision,
                        rendering->is_complete ? &rendering->answer : NULL);
     kv_buf_deinit(&rendering->answer);
+    kv_buf_deinit_later(&rendering->packed);
     kv_arena_deinit(&rendering->arena);
     free(rendering);
 }
@@ -98,12 +113,31 @@ bool kv_render_later(struct kv_server *server,
                      const Kv__Reply *reply,
                      size_t packed_size)
 {
-    uint8_t *packed = add(server, request, packed_size, reply->revision);
+    struct kv_rendering *rendering = add(server, request, reply->revision);
 
-    if (packed) {
-        kv_proto_pack(&reply->base, packed);
+    if (rendering && make_place(rendering, packed_size)) {
+        kv_proto_pack(&reply->base, rendering->packed.data);
     }
-    return packed != NULL;
+    return rendering != NULL;
+}
+
+bool kv_render_long_later(struct kv_server *server,
+                          struct kv_net_request *request,
+                          const Kv__Reply *reply)
+{
+    /* It is in the queue before the first pause, so the pushes of its write wait for it (T16). */
+    struct kv_rendering *rendering = add(server, request, reply->revision);
+
+    if (!rendering) {
+        return false;
+    }
+    rendering->is_packing = true;
+    if (make_place(rendering, kv_proto_size_in_steps(&reply->base))) {
+        kv_fiber_prepare_copy(rendering->packed.data, rendering->packed.size);
+        kv_proto_pack_in_steps(&reply->base, rendering->packed.data);
+    }
+    rendering->is_packing = false;
+    return true;
 }
 
 bool kv_render_packed_later(struct kv_server *server,
@@ -111,12 +145,12 @@ bool kv_render_packed_later(struct kv_server *server,
                             struct kv_slice reply,
                             int64_t revision)
 {
-    uint8_t *packed = add(server, request, reply.size, revision);
+    struct kv_rendering *rendering = add(server, request, revision);
 
-    if (packed) {
-        memcpy(packed, reply.data, reply.size);
+    if (rendering && make_place(rendering, reply.size)) {
+        memcpy(rendering->packed.data, reply.data, reply.size);
     }
-    return packed != NULL;
+    return rendering != NULL;
 }
 
 const struct kv_net_request *kv_render_find_cause(const struct kv_server *server,
@@ -140,7 +174,7 @@ void kv_render_turn(struct kv_server *server)
 {
     struct kv_renderer *renderer = &server->renderer;
 
-    if (!renderer->first) {
+    if (!renderer->first || renderer->first->is_packing) {
         return;
     }
     renderer->pause_ns = server->options.now_ns() + KV_NET_SLICE_NS;
@@ -149,7 +183,7 @@ void kv_render_turn(struct kv_server *server)
         if (!kv_fiber_is_paused(renderer->fiber)) {
             answer_first(server);
         }
-    } while (renderer->first && !is_slice_over(server));
+    } while (renderer->first && !renderer->first->is_packing && !is_slice_over(server));
     if (renderer->first) {
         kv_wakeup_send(&server->wake);
     }

@@ -29,6 +29,10 @@ bool kv_render_later(struct kv_server *server,
                      struct kv_net_request *request,
                      const Kv__Reply *reply,
                      size_t packed_size) KV_MUST_CHECK;
+/* As kv_render_later(), and the fiber that applies the write may pause. */
+bool kv_render_long_later(struct kv_server *server,
+                          struct kv_net_request *request,
+                          const Kv__Reply *reply) KV_MUST_CHECK;
 bool kv_render_packed_later(struct kv_server *server,
                             struct kv_net_request *request,
                             struct kv_slice reply,

@@ -186,6 +186,10 @@ void kv_staging_begin(struct kv_node *node, struct kv_op *op)
 
 void kv_staging_turn(struct kv_node *node)
 {
+    /* A paused RUN borrows the request of its step, also after its reply. */
+    if (kv_node_is_paused(node)) {
+        return;
+    }
     KV_DLIST_FOR_EACH_SAFE (transfer, &node->transfers, struct transfer, link) {
         if (transfer->report.op.state == KV_OP_NONE && !go_on(node, transfer)) {
             free_transfer(node, transfer);

@@ -2,9 +2,12 @@
 
 import os
 import random
+import threading
 
 import pytest
 
+import capped
+from ended import SANITIZE
 from kvcluster import WITH_REDIS, Cluster, kv, wait_until
 from resp import ask, decode, encode, say
 
@@ -120,3 +123,27 @@ def test_a_node_dies_between_two_pieces(tmp_path, victim):
         wait_until(lambda: staged_bytes(other) == 0, "the pieces are gone")
         with other.redis() as reader:
             assert has(reader, "k", value) or (victim == "own" and say(reader, "EXISTS k") == b":0\r\n")
+
+
+@pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer needs more memory")
+def test_long_transactions_of_one_follower_run_one_after_the_other(tmp_path):
+    n, answers = 131_000, []
+
+    def count(node, name):
+        with node.redis() as client:
+            client.send(encode("MULTI") + encode("INCR", name) * n)
+            assert client.file.read(5 + 9 * n) == OK + b"+QUEUED\r\n" * n
+            together.wait()
+            answers.append(client.call("EXEC")[-200:].split(b"\r\n")[-2])
+
+    with capped.Cluster(tmp_path, 512 << 20) as cluster:
+        follower, together = cluster.followers()[0], threading.Barrier(3)
+        with cluster.leader().redis() as client:
+            for first in range(0, 250_000, 1000):
+                assert set(ask(client, [("SET", i, os.urandom(1000)) for i in range(first, first + 1000)])) == {OK}
+        threads = [threading.Thread(target=count, args=(follower, name)) for name in "abc"]
+        for thread in threads:
+            thread.start()
+        for thread in threads:
+            thread.join()
+        assert answers == [b":%d" % n] * 3
