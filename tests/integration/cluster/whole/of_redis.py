@@ -319,9 +319,10 @@ class Cases:
         self.ours, self.theirs = Server(ours), Server(theirs)
 
     def keys_of(self, command: Command) -> list[str]:
-        keys = decode(self.ours.connection.call("command", "getkeys", *command.words[:1000]))
+        words = [word[:32768] if type(word) is bytes else word for word in command.words[:1000]]
+        keys = decode(self.ours.connection.call("command", "getkeys", *words))
         found = [key.decode() for key in keys if len(key) < 32768] if type(keys) is list else []
-        return list(dict.fromkeys(found + [words[1] for words in command.fill]))
+        return list(dict.fromkeys(found + [fill[1] for fill in command.fill]))
 
     def restore(self, server: Server, command: Command, keys: list[str]) -> None:
         if ALL_KEYS.match(command.name):
