@@ -23,8 +23,6 @@ enum kv_since {
     KV_SINCE_LEAN_DELETIONS = 13,
     /* A script's KEYS is bounded by its matches, and more of its steps are paid by its calls. */
     KV_SINCE_LARGE_SCRIPTS = 13,
-    /* A user's work can be bounded. */
-    KV_SINCE_WORK_BOUNDS = 13,
     /* Records of DynamoDB's streams give way to writes in a full store. */
     KV_SINCE_STREAM_EVICTION = 13,
 };
