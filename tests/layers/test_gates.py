@@ -1,4 +1,4 @@
-"""A version gate has a name in proto/gates.h. The gates of the released versions keep their numbers."""
+"""A version gate has a name in proto/gates.h. The gates of released versions keep their numbers."""
 
 import os
 import pathlib

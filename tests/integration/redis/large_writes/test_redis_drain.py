@@ -16,7 +16,8 @@ FILLS = {"list": lambda i, value: ("RPUSH", "c", value),
          "zset": lambda i, value: ("ZADD", "c", i, value),
          "stream": lambda i, value: ("XADD", "c", "*", "f", value)}
 DRAINS = [("list", "LRANGE c 0 -1", "DEL c"), ("list", "LRANGE c 0 -1", "LTRIM c 1 0"),
-          ("hash", "HGETALL c", "DEL c"), ("hash", "HKEYS c", "DEL c"), ("hash", "HVALS c", "DEL c"),
+          ("hash", "HGETALL c", "DEL c"), ("hash", "HKEYS c", "DEL c"),
+          ("hash", "HVALS c", "DEL c"),
           ("set", "SMEMBERS c", "DEL c"),
           ("zset", "ZRANGEBYSCORE c -inf +inf", "ZREMRANGEBYSCORE c -inf +inf"),
           ("zset", "ZRANGEBYSCORE c -inf +inf LIMIT 0 99999", "DEL c"),
@@ -26,7 +27,8 @@ DRAINS = [("list", "LRANGE c 0 -1", "DEL c"), ("list", "LRANGE c 0 -1", "LTRIM c
 def fill(client, kind, n):
     assert say(client, "FLUSHALL") == OK
     for first in range(0, n, 1000):
-        ask(client, [FILLS[kind](i, b"%07d" % i + b"v" * 993) for i in range(first, min(first + 1000, n))])
+        ask(client, [FILLS[kind](i, b"%07d" % i + b"v" * 993)
+                     for i in range(first, min(first + 1000, n))])
 
 
 def execute(client, *lines):
@@ -59,7 +61,8 @@ def test_a_read_beyond_the_limit_ends_the_transaction(client, low_reply_limit, k
 def test_an_error_that_redis_has_too_leaves_the_other_commands_done(client):
     fill(client, "list", 1)
     answer = execute(client, "INCR c", f"SETRANGE s {512 << 20} x", "DEL c")
-    assert answer.startswith(b"*3\r\n-WRONGTYPE") and answer.endswith(b"(proto-max-bulk-len)\r\n:1\r\n")
+    assert answer.startswith(b"*3\r\n-WRONGTYPE")
+    assert answer.endswith(b"(proto-max-bulk-len)\r\n:1\r\n")
 
 
 @pytest.mark.parametrize("kind, read, delete", [DRAINS[i] for i in (0, 1, 2, 6)])
@@ -76,18 +79,21 @@ def test_a_later_write_of_the_pipeline_stays_later(client):
     fill(client, "list", 17_000)
     *_, drained, length = ask(client, [("MULTI",), ("LRANGE", "c", 0, -1), ("DEL", "c"), ("EXEC",),
                                        ("RPUSH", "c", "later")])
-    assert (drained[:12], length) in [(b"*2\r\n*17000\r\n", b":1\r\n"), (b"-ERR operati", b":17001\r\n")]
+    assert (drained[:12], length) in [(b"*2\r\n*17000\r\n", b":1\r\n"),
+                                      (b"-ERR operati", b":17001\r\n")]
     assert b"later" not in drained
 
 
 def test_small_nodes_drain_several_lists_at_once(tmp_path):
     element, names = b"v" * 1000, "abcdef"
-    with Cluster(tmp_path, options=[WITH_REDIS, "--memory-limit=512MiB"]) as cluster, ExitStack() as stack:
+    options = [WITH_REDIS, "--memory-limit=512MiB"]
+    with Cluster(tmp_path, options=options) as cluster, ExitStack() as stack:
         clients = [stack.enter_context(cluster.followers()[0].redis()) for _ in names]
         for name in names:
             ask(clients[0], [("RPUSH", name, *[element] * 1000)] * 17)
         for name, client in zip(names, clients):
-            client.send(encode("MULTI") + encode("LRANGE", name, 0, -1) + encode("DEL", name) + encode("EXEC"))
+            client.send(encode("MULTI") + encode("LRANGE", name, 0, -1)
+                        + encode("DEL", name) + encode("EXEC"))
         with ThreadPoolExecutor(len(names)) as pool:
             answers = pool.map(lambda client: [client.read() for _ in range(4)][-1], clients)
             assert [answer.count(element) or answer for answer in answers] == [17_000] * len(names)

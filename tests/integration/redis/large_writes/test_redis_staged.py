@@ -33,7 +33,8 @@ def staged_bytes(node):
 
 @pytest.fixture(params=["leader", "follower"])
 def client(cluster, request):
-    with (cluster.leader() if request.param == "leader" else cluster.followers()[0]).redis() as client:
+    node = cluster.leader() if request.param == "leader" else cluster.followers()[0]
+    with node.redis() as client:
         assert say(client, "FLUSHALL") == OK
         yield client
 
@@ -41,7 +42,8 @@ def client(cluster, request):
 @pytest.mark.parametrize("size", [10 * MB, 20 * MB])
 def test_a_long_value_reaches_all_nodes(cluster, client, size):
     value = os.urandom(size // 2) + bytes(size // 2)
-    assert ask(client, [("SET", "n", 1), ("SETEX", "k", 1000, value), ("INCR", "n")]) == [OK, OK, b":2\r\n"]
+    answers = ask(client, [("SET", "n", 1), ("SETEX", "k", 1000, value), ("INCR", "n")])
+    assert answers == [OK, OK, b":2\r\n"]
     assert 900 < decode(say(client, "TTL k")) <= 1000
     for node in cluster.nodes.values():
         with node.redis() as reader:
@@ -65,9 +67,11 @@ def test_each_string_command_takes_a_long_value(client):
 
 def test_a_transaction_that_does_not_compress(client):
     values = [os.urandom(1000) for _ in range(20_000)] + [os.urandom(18 * MB)]
-    answers = ask(client, [("MULTI",), *(("SET", i, value) for i, value in enumerate(values)), ("EXEC",)])
+    writes = [("SET", i, value) for i, value in enumerate(values)]
+    answers = ask(client, [("MULTI",), *writes, ("EXEC",)])
     assert decode(answers[-1]) == [b"OK"] * len(values)
-    assert all(has(client, i, values[i]) for i in [0, 20_000, *random.Random(1).sample(range(20_000), 100)])
+    sample = [0, 20_000, *random.Random(1).sample(range(20_000), 100)]
+    assert all(has(client, i, values[i]) for i in sample)
 
 
 def test_watch_decides_at_the_last_entry(cluster, client):
@@ -92,7 +96,8 @@ def test_limits_refuse_a_long_value_before_its_pieces_are_logged(tmp_path):
         assert cluster.kvctl("config", "set", "data-limit", "40MiB").returncode == 0
         with node.redis() as client:
             index = node.ask_status().applied_index
-            assert client.call("SET", "small:k", value).startswith(b"-OOM \"small:\" may have 10485760 bytes")
+            answer = client.call("SET", "small:k", value)
+            assert answer.startswith(b"-OOM \"small:\" may have 10485760 bytes")
             assert client.call("SET", "k", value).startswith(b"-OOM ")
             assert node.ask_status().applied_index < index + 8
             assert (say(client, "DBSIZE"), staged_bytes(node)) == (b":0\r\n", 0)
@@ -122,7 +127,8 @@ def test_a_node_dies_between_two_pieces(tmp_path, victim):
                 assert client.read() == b":%d\r\n" % len(value)
         wait_until(lambda: staged_bytes(other) == 0, "the pieces are gone")
         with other.redis() as reader:
-            assert has(reader, "k", value) or (victim == "own" and say(reader, "EXISTS k") == b":0\r\n")
+            is_absent = say(reader, "EXISTS k") == b":0\r\n"
+            assert victim == "own" if is_absent else has(reader, "k", value)
 
 
 @pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer needs more memory")
@@ -140,7 +146,8 @@ def test_long_transactions_of_one_follower_run_one_after_the_other(tmp_path):
         follower, together = cluster.followers()[0], threading.Barrier(3)
         with cluster.leader().redis() as client:
             for first in range(0, 250_000, 1000):
-                assert set(ask(client, [("SET", i, os.urandom(1000)) for i in range(first, first + 1000)])) == {OK}
+                writes = [("SET", first + i, os.urandom(1000)) for i in range(1000)]
+                assert set(ask(client, writes)) == {OK}
         threads = [threading.Thread(target=count, args=(follower, name)) for name in "abc"]
         for thread in threads:
             thread.start()
