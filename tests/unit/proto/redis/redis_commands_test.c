@@ -302,7 +302,8 @@ static void test_pack(void **state)
     stamp.session_id = 1ULL << 40;
     stamp.sequence = 200;
     for (size_t i = 0; i < 2 * sizeof lines / sizeof lines[0]; i++) {
-        Kv__Request *request = say(rig, lines[i / 2])->request;
+        struct kv_redis_call *call = say(rig, lines[i / 2]);
+        Kv__Request *request = call->request;
         uint8_t expected[1024];
         struct kv_slice packed;
         size_t size;
@@ -312,7 +313,8 @@ static void test_pack(void **state)
         packed = kv_proto_pack_in(&rig->arena, &request->base);
         assert_int_equal(packed.size, size);
         assert_memory_equal(packed.data, expected, size);
-        packed = kv_redis_pack_rest(request, kv_redis_pack_command(request, false, &rig->arena));
+        kv_redis_pack_command(call);
+        packed = kv_redis_pack_rest(request, call->packed_command);
         assert_int_equal(packed.size, size);
         assert_memory_equal(packed.data, expected, size);
     }
