@@ -239,7 +239,9 @@ static bool must_wait(struct kv_conn *conn, const struct kv_pipeline_command *co
     if (resp->spared.n > 0) {
         kv_resp_check_spared(resp, call);
     }
-    return resp->n_changes > 0 || kv_resp_pause_holds(conn, command) ||
+    return (resp->pipeline.decoded.cls == KV_COMMAND_WRITE &&
+            kv_resp_waits_for_fetch(resp, call)) ||
+           resp->n_changes > 0 || kv_resp_pause_holds(conn, command) ||
            (resp->sync && kv_resp_sync_waits(resp)) ||
            (call->staged && kv_pipeline_has_sent(conn)) ||
            (call->long_reply == KV_REDIS_LONG_REPLY_WANTED && kv_resp_reply_waits(resp, command));

@@ -130,6 +130,7 @@ struct resp_conn {
     uint64_t pop_permitted_by;
     bool is_pop_revoked;
     struct resp_spared spared;
+    struct resp_spared fetched; /* by the writes that have gone, and have no answer yet */
 };
 
 /* --- resp.c --- */
@@ -144,10 +145,13 @@ struct kv_pipeline_command *kv_resp_command(struct kv_net_batch *batch, struct k
 /* --- resp_spared.c --- */
 /* Tells whether a limit has kept data out of the reply to a read. Any thread. */
 bool kv_resp_withholds(const Kv__Request *request, const Kv__Reply *reply);
-/* Spares the keys that a call reads, if it or a command of its MULTI has met a limit. */
+/* Spares the keys that a call reads or fetches, if it or a command of its MULTI has met a limit. */
 void kv_resp_spare(struct resp_conn *resp, const struct kv_redis_call *call);
 /* Makes the verdict on the checked command a refusal if that would remove data of a spared key. */
 void kv_resp_check_spared(struct resp_conn *resp, const struct kv_redis_call *call);
+/* Tells whether the checked write must wait, because it discards data that an unanswered write
+ * fetches. Otherwise notes the keys that it fetches itself. */
+bool kv_resp_waits_for_fetch(struct resp_conn *resp, const struct kv_redis_call *call);
 
 /* --- resp_large_writes.c --- */
 /* Within MULTI: tells whether the command stays unread until a tick, as an EXEC without a claim. */

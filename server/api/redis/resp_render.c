@@ -28,7 +28,10 @@ int kv_resp_render(const struct kv_net_request *request,
     if (call->step) {
         return pack(reply, to);
     }
-    if (reply->result_case != KV__REPLY__RESULT_GET && request->op.cls != KV_COMMAND_WRITE) {
+    if (request->op.cls == KV_COMMAND_WRITE) {
+        call->meets_limit = reply->code == KV__CODE__TOO_LARGE ||
+                            (reply->result_case == KV__REPLY__RESULT_SCRIPT && reply->hint);
+    } else if (reply->result_case != KV__REPLY__RESULT_GET) {
         call->meets_limit = kv_resp_withholds(call->request, reply);
     }
     if (reply->code == KV__CODE__TOO_LARGE && request->op.cls == KV_COMMAND_WRITE) {

@@ -5,8 +5,13 @@
  * usual      0         a read meets a limit, and further commands have arrived
  * sparing    above 0   all commands that have arrived are sent or refused
  *
- * A command that the client sends after it has got all answers is therefore never refused. */
+ * A command that the client sends after it has got all answers is therefore never refused.
+ *
+ * A write waits for the reads before it, but not for the writes. Some writes *fetch* a key: they
+ * return or copy its data, as LPOP and COPY do. A write that discards data of such a key waits for
+ * them too, and the key is spared if they meet a limit. */
 #include "common/crc32c.h"
+#include "common/inline.h"
 #include "common/json/path.h"
 #include "proto/redis/command.h"
 #include "server/api/redis/resp_conn.h"
@@ -16,6 +21,8 @@
 
 enum {
     REMOVES = KV_REDIS_KEY_OW | KV_REDIS_KEY_RM | KV_REDIS_KEY_UPDATE | KV_REDIS_KEY_DELETE,
+    SEARCHED_PARTS_MAX =
+        16384, /* a longer MULTI counts as one that fetches and discards all keys */
 };
 
 /* Validation has bounded the depth of this recursion by KV_TXN_DEPTH_MAX. */
@@ -52,18 +59,41 @@ static bool has(const struct resp_spared *spared, uint32_t hash)
     return spared->n > KV_RESP_SPARED_MAX;
 }
 
+/* Tells whether a command that changes its key also returns a value of any size. */
+static bool returns_value(const struct kv_redis_call *call)
+{
+    const struct kv_redis_command *command = call->command;
+
+    return command->translate == kv_redis_translate_getex ||
+           command->translate == kv_redis_translate_getset ||
+           command->translate == kv_redis_translate_hgetex ||
+           kv_redis_has_trait(command, KV_REDIS_RUNS_SCRIPT);
+}
+
+static bool fetches(const struct kv_redis_call *call, bool is_first)
+{
+    const uint32_t flags = kv_redis_spec_flags(call->command, is_first);
+
+    if (call->command->translate == kv_redis_translate_set) {
+        return call->request && call->request->command_case == KV__REQUEST__COMMAND_PUT &&
+               call->request->put->return_previous;
+    }
+    return kv_redis_has_flag(call->command, KV_REDIS_FLAG_READONLY) ||
+           (flags & KV_REDIS_KEY_ACCESS && (!(flags & KV_REDIS_KEY_UPDATE) || returns_value(call)));
+}
+
 static void add_keys(struct resp_spared *spared, const struct kv_redis_call *call)
 {
     struct kv_redis_key_words keys;
 
-    if (!call->has_run || !kv_redis_has_flag(call->command, KV_REDIS_FLAG_READONLY)) {
+    if (!call->has_run) {
         return;
     }
     keys = kv_redis_key_words(call->command, call->words, call->n_words);
     for (uint32_t i = 0; i < keys.n && spared->n <= KV_RESP_SPARED_MAX; i++) {
         const uint32_t hash = hash_of(call, kv_redis_key_word(&keys, i));
 
-        if (!has(spared, hash)) {
+        if (fetches(call, i == 0) && !has(spared, hash)) {
             spared->hashes[spared->n++ % KV_RESP_SPARED_MAX] = hash;
         }
     }
@@ -110,7 +140,81 @@ void kv_resp_check_spared(struct resp_conn *resp, const struct kv_redis_call *ca
     if (is_refused && verdict->cls == KV_COMMAND_WRITE) {
         verdict->status = kv_error_set(&verdict->error,
                                        KV_TOO_LARGE,
-                                       "the command was not done: a read of its key before it in "
+                                       "the command was not done: an earlier use of its key in "
                                        "the pipeline has met a limit; read the key in parts");
     }
+}
+
+/* ---------------------------------------------------------------- writes that fetch */
+
+/* Tells whether a command of a write may fetch enough to meet a limit. One element never does. */
+static KV_INLINE bool may_fetch_much(const struct kv_redis_call *call)
+{
+    const struct kv_redis_command *command = call->command;
+    const uint32_t stated = command->first_key | command->other_keys;
+
+    if (!call->request) {
+        return false;
+    }
+    if (stated != 0 && !(stated & KV_REDIS_KEY_ACCESS)) {
+        return call->n_words > 3 && command->translate == kv_redis_translate_set &&
+               fetches(call, true);
+    }
+    if (kv_redis_has_flag(command, KV_REDIS_FLAG_FAST) &&
+        (kv_redis_has_flag(command, KV_REDIS_FLAG_READONLY) || call->n_words == 2)) {
+        return command->translate == kv_redis_translate_get ||
+               command->translate == kv_redis_translate_getdel || returns_value(call);
+    }
+    return stated != 0 || fetches(call, true);
+}
+
+/* Tells whether the command removes data of a listed key without returning it. */
+static bool discards(const struct resp_spared *fetched, const struct kv_redis_call *call)
+{
+    const uint32_t stated = call->command->first_key | call->command->other_keys;
+    const bool may_discard =
+        stated & (KV_REDIS_KEY_OW | KV_REDIS_KEY_RM) ||
+        (stated & (KV_REDIS_KEY_DELETE | KV_REDIS_KEY_ACCESS)) == KV_REDIS_KEY_DELETE;
+
+    return (may_discard || call->flush) && removes(fetched, call);
+}
+
+static KV_APART bool discards_any(const struct resp_spared *fetched,
+                                  const struct kv_redis_call *call)
+{
+    bool found = !call->group && call->n_parts == 0 && discards(fetched, call);
+
+    for (uint32_t i = 0; call->group && i < call->group->n && !found; i++) {
+        found = discards(fetched, call->group->members[i].call);
+    }
+    for (uint32_t i = 0; i < call->n_parts && !found; i++) {
+        found = call->parts[i]->request && discards(fetched, call->parts[i]);
+    }
+    return found;
+}
+
+KV_INLINE bool kv_resp_waits_for_fetch(struct resp_conn *resp, const struct kv_redis_call *call)
+{
+    struct resp_spared *fetched = &resp->fetched;
+
+    if (resp->pipeline.n_writes == 0) {
+        fetched->n = 0;
+    } else if (fetched->n > 0 &&
+               (call->n_parts > SEARCHED_PARTS_MAX || discards_any(fetched, call))) {
+        return true;
+    }
+    if (call->n_parts > SEARCHED_PARTS_MAX) {
+        fetched->n = KV_RESP_SPARED_MAX + 1;
+        return false;
+    }
+    /* Nothing follows a group before its answer. */
+    if (call->n_parts == 0 && may_fetch_much(call) && !call->group) {
+        add_keys(fetched, call);
+    }
+    for (uint32_t i = 0; i < call->n_parts && fetched->n <= KV_RESP_SPARED_MAX; i++) {
+        if (may_fetch_much(call->parts[i])) {
+            add_keys(fetched, call->parts[i]);
+        }
+    }
+    return false;
 }

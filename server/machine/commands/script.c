@@ -726,8 +726,8 @@ int kv_run_script(struct kv_machine *machine, const Kv__Request *request, struct
         keep_for_later(machine, &run, &outcome);
     }
     answer->refusal = script.met;
-    if (is_read && forbids_writes(&script)) {
-        answer->reply.hint = &answer->refusal.hint; /* for kv_reply_is_cut() */
+    if (forbids_writes(&script) && (is_read || kv_machine_has(machine, KV_SINCE_WHOLE_MULTI))) {
+        answer->reply.hint = &answer->refusal.hint; /* its connection then spares its keys */
     }
     answer->result.script = outcome.result;
     KV_ANSWER(answer, SCRIPT, script, script);

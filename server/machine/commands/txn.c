@@ -358,7 +358,7 @@ static int check_whole(const struct kv_machine *machine,
     int status;
 
     if (answer->reply.hint && txn->reply_limit > 0 && machine->store.writer == KV_WRITER_REDIS &&
-        operation->command_case == KV__REQUEST__COMMAND_SCRIPT_READ) {
+        kv_script_met_limit(answer) != 0) {
         return KV_TOO_LARGE;
     }
     if (!is_whole_or_nothing(machine, txn)) {

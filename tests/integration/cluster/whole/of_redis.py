@@ -354,7 +354,6 @@ class Cases:
             ask(server.connection, command.fill)
         has_peer = self.is_in_peer(command, keys)
         reads = b"+readonly" in self.ours.connection.call("command", "info", command.words[0])
-        reads = reads and command.words[0] != "eval_ro"  # it goes through the log, as a write does
         present = [key for key in keys if key in FILL or command.fill][:2]
         for limit, place in pairs:
             if limit == "data-limit" and place in GO_ON_WHEN_FULL and not has_peer:

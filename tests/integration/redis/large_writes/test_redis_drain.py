@@ -12,6 +12,7 @@ pytestmark = pytest.mark.cluster(options=[WITH_REDIS])
 OK = b"+OK\r\n"
 FILLS = {"list": lambda i, value: ("RPUSH", "c", value),
          "hash": lambda i, value: ("HSET", "c", value, value),
+         "string": lambda i, value: ("APPEND", "c", value * 90),  # up to 8 MiB it has no limit
          "set": lambda i, value: ("SADD", "c", value),
          "zset": lambda i, value: ("ZADD", "c", i, value),
          "stream": lambda i, value: ("XADD", "c", "*", "f", value)}
@@ -56,6 +57,40 @@ def test_a_read_beyond_the_limit_ends_the_transaction(client, low_reply_limit, k
     answer = execute(client, "SET other 1", read, delete)
     assert answer.startswith(b"-ERR ") and b"reply-limit" in answer
     assert (say(client, read), say(client, "EXISTS other")) == (before, b":0\r\n")
+
+
+@pytest.mark.parametrize("kind, fetch", [
+    ("list", "LPOP c 100"), ("list", "LMPOP 1 c LEFT COUNT 100"),
+    ("set", "SPOP c 100"), ("zset", "ZPOPMIN c 100"), ("string", "GETEX c EX 100"),
+    ("string", "GETDEL c"), ("string", "GETSET c v"), ("string", "SET c v GET"),
+    ("list", "EVAL return(redis.call('lrange',KEYS[1],0,-1)) 1 c"),
+    ("list", "EVAL_RO return(redis.call('lrange',KEYS[1],0,-1)) 1 c"),
+    ("list", "MULTI;LPOP c 100;EXEC")])
+@pytest.mark.parametrize("delete", ["DEL c", "SET c v", "EXISTS other;DEL c", "MULTI;DEL c;EXEC"])
+def test_a_pipeline_keeps_the_key_of_a_refused_write(client, low_reply_limit, kind, fetch, delete):
+    fill(client, kind, 100)
+    before = say(client, "DUMP c")
+    *_, deleted, other = ask(client, [line.split() for line in
+                                      f"{fetch};{delete};SET other 1".split(";")])
+    assert b"has met a limit" in deleted and other == OK
+    assert say(client, "DUMP c") == before
+
+
+@pytest.mark.parametrize("copy", ["SUNIONSTORE d c", "ZUNIONSTORE d 1 c", "SORT c ALPHA STORE d"])
+def test_a_pipeline_keeps_the_source_of_a_refused_copy(cluster, client, copy):
+    fill(client, "set", 2000)
+    before = cluster.kvctl("config", "get", "work-limit").stdout.split()[-1]
+    cluster.kvctl("config", "set", "work-limit", "1000")
+    answers = ask(client, [copy.split(), ("DEL", "c"), ("SCARD", "c")])
+    cluster.kvctl("config", "set", "work-limit", before)
+    assert b"work-limit" in answers[0] and b"has met a limit" in answers[1]
+    assert answers[2] == b":2000\r\n"
+
+
+def test_a_long_pop_is_answered_before_its_key_is_deleted(client):
+    fill(client, "list", 17_001)
+    popped, deleted = ask(client, [("LPOP", "c", 17_000), ("DEL", "c")])
+    assert (popped[:8], deleted) == (b"*17000\r\n", b":1\r\n")
 
 
 def test_an_error_that_redis_has_too_leaves_the_other_commands_done(client):
