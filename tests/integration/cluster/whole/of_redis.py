@@ -324,6 +324,13 @@ class Cases:
         found = [key.decode() for key in keys if len(key) < 32768] if type(keys) is list else []
         return list(dict.fromkeys(found + [fill[1] for fill in command.fill]))
 
+    def fetched_by(self, command: Command) -> list[str]:
+        """Returns the keys whose data a write returns or copies, by their flags."""
+        words = [word[:32768] if type(word) is bytes else word for word in command.words[:1000]]
+        keys = decode(self.ours.connection.call("command", "getkeysandflags", *words))
+        return [key.decode() for key, flags in (keys if type(keys) is list else [])
+                if "access" in str(flags) and "update" not in str(flags)]
+
     def restore(self, server: Server, command: Command, keys: list[str]) -> None:
         if ALL_KEYS.match(command.name):
             server.fill()
@@ -355,11 +362,13 @@ class Cases:
         has_peer = self.is_in_peer(command, keys)
         reads = b"+readonly" in self.ours.connection.call("command", "info", command.words[0])
         present = [key for key in keys if key in FILL or command.fill][:2]
+        fetched = [key for key in self.fetched_by(command) if key in present]
         for limit, place in pairs:
             if limit == "data-limit" and place in GO_ON_WHEN_FULL and not has_peer:
                 continue
-            # The commands of a pipeline are independent, except a read and writes of its keys.
-            deleted = ("victim", *present) if "pipeline" not in place else present * reads
+            # The commands of a pipeline are independent, except those that rely on a key's data.
+            relied_on = present if reads else fetched * (limit in ("reply-limit", "work-limit"))
+            deleted = relied_on if "pipeline" in place else ("victim", *present)
             sent = PLACES[place](command.words, deleted)
             yield Case(
                 f"{command.name} ({command.words[0]})",
