@@ -365,10 +365,10 @@ static int project(struct sorting *sorting, Kv__SortResult *result)
     /* Also bounds the memory of the result. A single column costs what its elements have cost. */
     int status = kv_machine_work(sorting->machine, n * (width - 1), sorting->answer);
 
-    if (status != 0 || n == 0) {
+    result->n_present = result->n_values = status == 0 ? n * width : 0;
+    if (result->n_values == 0) {
         return status;
     }
-    result->n_present = result->n_values = n * width;
     result->present = kv_reply_alloc(sorting->machine, n * width * sizeof *result->present);
     sorting->values = kv_reply_alloc(sorting->machine, n * width * sizeof *sorting->values);
     for (size_t column = 0; column < width; column++) {
