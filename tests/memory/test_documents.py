@@ -33,7 +33,7 @@ REFUSED = [
     (b"maximum allowed size", "ARRAPPEND", "nest", "$..*", LONG),
     (b"maximum allowed size", "MERGE", "many", "$[*]", '{"a":%s}' % LONG),
     (b"result is too large", "GET", "deep", "$..*"),
-    (b"reply-limit", "ARRPOP", "deep", "$..*"),
+    (b"result is too large", "ARRPOP", "deep", "$..*"),
     (b"result is too large", "GET", "many", "INDENT", " " * MIB),
 ]
 

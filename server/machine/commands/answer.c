@@ -173,16 +173,12 @@ KV_INLINE bool kv_record_string(struct kv_machine *machine,
     return true;
 }
 
-int kv_string_part(struct kv_machine *machine,
-                   const struct kv_string *string,
-                   size_t offset,
-                   struct kv_answer *answer,
-                   struct kv_slice *part)
+static KV_APART int paged_part(struct kv_machine *machine,
+                               const struct kv_string *string,
+                               size_t offset,
+                               struct kv_answer *answer,
+                               struct kv_slice *part)
 {
-    if (!kv_string_is_paged(string)) {
-        part->data = string->flat ? string->flat + offset : NULL;
-        return 0;
-    }
     if (machine->leaves_out_strings) {
         machine->left_out_bytes += part->size;
         *part = kv_slice_str("");
@@ -196,6 +192,19 @@ int kv_string_part(struct kv_machine *machine,
         return KV_TOO_LARGE;
     }
     *part = copy_pages(&machine->store, string, offset, part->size);
+    return 0;
+}
+
+KV_INLINE int kv_string_part(struct kv_machine *machine,
+                             const struct kv_string *string,
+                             size_t offset,
+                             struct kv_answer *answer,
+                             struct kv_slice *part)
+{
+    if (kv_string_is_paged(string)) {
+        return paged_part(machine, string, offset, answer, part);
+    }
+    part->data = string->flat ? string->flat + offset : NULL;
     return 0;
 }
 
@@ -367,6 +376,23 @@ bool kv_reply_is_cut(const Kv__Request *request, const Kv__Reply *reply)
     default:
         return false;
     }
+}
+
+int kv_reply_refuse_cut(const struct kv_machine *machine,
+                        struct kv_answer *answer,
+                        const char *advice)
+{
+    /* Some pages end at half of that. */
+    if (machine->store.work < kv_page_elements(machine) / 2) {
+        return kv_reply_too_large(machine, answer, advice);
+    }
+    answer->refusal.hint.limit = (char *)(uintptr_t) "work-limit";
+    answer->refusal.hint.limit_value = machine->settings.work_elements;
+    return kv_error_set(
+        &answer->refusal.error,
+        KV_TOO_LARGE,
+        "the reply would have more elements than a write may return (setting work-limit): %s",
+        advice);
 }
 
 static int refuse_in_flood(const struct kv_machine *machine, struct kv_answer *answer)

@@ -94,6 +94,10 @@ bool kv_answer_meets_limit(const struct kv_answer *answer, int status);
 /* Tells whether a limit has left out elements that the read asked for, at any depth of a
  * transaction. A page with a limit and a cursor is whole at any length. */
 bool kv_reply_is_cut(const Kv__Request *request, const Kv__Reply *reply);
+/* Returns KV_TOO_LARGE, with the limit that has cut such a reply. */
+int kv_reply_refuse_cut(const struct kv_machine *machine,
+                        struct kv_answer *answer,
+                        const char *advice) KV_MUST_CHECK;
 /* Memory for the reply, until the next command. */
 static inline void *kv_reply_alloc(struct kv_machine *machine, size_t size)
 {

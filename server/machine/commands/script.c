@@ -376,7 +376,7 @@ static int check_call(struct script *script, const Kv__Request *request, struct 
     if (status == 0 && kv_reply_is_cut(request, &call->reply)) {
         kv_answer_init(&cut);
         return meet_limit(script,
-                          kv_reply_too_large(script->machine, &cut, "read less in one call"),
+                          kv_reply_refuse_cut(script->machine, &cut, "read less in one call"),
                           &cut.refusal);
     }
     if (status == KV_OUT_OF_BOUNDS &&

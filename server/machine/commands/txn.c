@@ -366,7 +366,7 @@ static int check_whole(const struct kv_machine *machine,
     }
     status = kv_script_met_limit(answer);
     return status == 0 && kv_reply_is_cut(operation, &answer->reply)
-               ? kv_reply_too_large(machine, answer, "read less in one transaction")
+               ? kv_reply_refuse_cut(machine, answer, "read less in one transaction")
                : status;
 }
 

@@ -139,7 +139,8 @@ def test_a_range_that_is_cut_is_an_error(tmp_path: Path) -> None:
             say(client, "XREADGROUP GROUP g c STREAMS s >")
         for read in ["XRANGE", "s", "-", "+"], ["XPENDING", "s", "g", "-", "+", 2000]:
             answer = ask(client, [["MULTI"], ["SET", "a", 1], read, ["EXEC"]])[-1]
-            assert b"-ERR the range has more" in answer, answer[:200]
+            assert answer.startswith(b"-ERR operation 1: ") and b"work-limit" in answer, answer
+            assert say(client, "EXISTS a") == b":0\r\n"
 
 
 # ---------------------------------------------------------------- reads that wait

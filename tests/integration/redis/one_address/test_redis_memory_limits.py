@@ -147,10 +147,10 @@ def test_a_transaction_larger_than_an_entry_reaches_all_nodes(cluster, client):
             assert reader.call("HLEN", f"job:{ids[-1]}") == b":20\r\n"
 
 
-def test_a_transaction_that_fits_no_entry_changes_nothing(client):
+def test_a_transaction_that_fits_no_entry_is_done(client):
     commands = [("SET", i, os.urandom(1 << 20)) for i in range(20)]
-    assert b"too large for one write" in ask(client, [("MULTI",), *commands, ("EXEC",)])[-1]
-    assert say(client, "DBSIZE") == b":0\r\n"
+    assert ask(client, [("MULTI",), *commands, ("EXEC",)])[-1] == b"*20\r\n" + OK * 20
+    assert say(client, "DBSIZE") == b":20\r\n"
 
 
 def test_only_nodes_compress_transactions(node):
