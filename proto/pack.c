@@ -7,6 +7,7 @@
 
 #include "common/assert.h"
 #include "common/fiber.h"
+#include "common/inline.h"
 #include "proto/kv.pb-c.h"
 #include "proto/wire.h"
 
@@ -358,7 +359,7 @@ size_t kv_proto_pack_in_steps(const ProtobufCMessage *message, uint8_t *to)
     return put_all(writer, message->descriptor, message);
 }
 
-struct kv_slice kv_proto_pack_in(struct kv_arena *arena, const ProtobufCMessage *message)
+KV_INLINE struct kv_slice kv_proto_pack_in(struct kv_arena *arena, const ProtobufCMessage *message)
 {
     uint8_t *bytes = kv_arena_alloc(arena, kv_proto_size(message));
 

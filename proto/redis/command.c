@@ -421,16 +421,13 @@ static KV_INLINE void translate(struct kv_redis_call *call)
     }
 }
 
-KV_INLINE struct kv_redis_call *kv_redis_translate(struct kv_redis_client *client,
-                                                   struct kv_arena *arena,
-                                                   const struct kv_redis_words *words,
-                                                   struct kv_redis_out *out)
+/* Apart, because gcc would otherwise clear the call with memset(). */
+static KV_APART void init_call(struct kv_redis_call *call,
+                               struct kv_redis_client *client,
+                               struct kv_arena *arena,
+                               const struct kv_redis_words *words,
+                               struct kv_redis_out *out)
 {
-    struct kv_redis_call *call = kv_arena_alloc(arena, sizeof *call);
-
-    if (!call) {
-        return NULL;
-    }
     *call = (struct kv_redis_call){
         .words = words->words,
         .n_words = words->n,
@@ -445,6 +442,19 @@ KV_INLINE struct kv_redis_call *kv_redis_translate(struct kv_redis_client *clien
         .has_caching = client->tracking.has_caching,
         .is_silent = client->replies != KV_REDIS_REPLIES_ON,
     };
+}
+
+KV_INLINE struct kv_redis_call *kv_redis_translate(struct kv_redis_client *client,
+                                                   struct kv_arena *arena,
+                                                   const struct kv_redis_words *words,
+                                                   struct kv_redis_out *out)
+{
+    struct kv_redis_call *call = kv_arena_alloc(arena, sizeof *call);
+
+    if (!call) {
+        return NULL;
+    }
+    init_call(call, client, arena, words, out);
     if (client->replies == KV_REDIS_REPLIES_SKIP) {
         client->replies = KV_REDIS_REPLIES_ON;
     }

@@ -255,9 +255,13 @@ struct kv_redis_call {
     const struct kv_redis_command *command;
     const struct kv_slice *words;
     uint32_t n_words;
+    uint32_t n_parts; /* of EXEC */
     struct kv_redis_host *host;
     uint8_t protocol; /* of the answer */
     uint8_t database;
+    /* The client learns from the answer (kv_redis_learn): what it says next is not to be translated
+     * before. */
+    bool is_lesson;
     uint32_t version; /* of a script's call: the active version of the machine */
     uint32_t options; /* what the command's `render` must know of the words, ... */
     void *memo;       /* ... and what does not fit there; in the arena */
@@ -292,16 +296,12 @@ struct kv_redis_call {
     struct kv_slice input; /* the bytes in which its words lie, or those of its parts */
     const struct kv_staged_request *staged; /* not NULL: the write spans log entries */
     struct kv_slice packed_command;         /* of a large write: see kv_redis_pack_command() */
-    /* The client learns from the answer (kv_redis_learn): what it says next is not to be translated
-     * before. */
-    bool is_lesson;
-    int64_t *revisions;           /* of WATCH: what `render` has found */
-    struct kv_redis_flush *flush; /* of FLUSHALL and FLUSHDB */
-    struct kv_redis_group *group; /* not NULL: it stands for several commands */
+    int64_t *revisions;                     /* of WATCH: what `render` has found */
+    struct kv_redis_flush *flush;           /* of FLUSHALL and FLUSHDB */
+    struct kv_redis_group *group;           /* not NULL: it stands for several commands */
     /* Of EXEC: the commands that were queued, and the answers of those that had one at once. */
     struct kv_redis_call **parts;
     uint16_t *part_rows; /* of the table; a walk through the parts would miss the cache */
-    uint32_t n_parts;
     struct kv_slice answer;
     /* While it is translated: */
     struct kv_redis_client *client;

@@ -9,16 +9,11 @@
 
 enum { HEAD_BYTES_MAX = 1 + KV_INT64_DIGITS_MAX + 2 };
 
-/* Room for so many bytes; NULL: a write has failed. */
-static uint8_t *reserve(struct kv_redis_out *out, size_t size)
+static KV_APART uint8_t *make_room(struct kv_redis_out *out, size_t size)
 {
     struct kv_buf *to = out->to;
     uint8_t *p = NULL;
 
-    kv_fiber_step_by(size / KV_FIBER_STEP_BYTES);
-    if (out->status == 0 && to->capacity - to->size >= size) {
-        return to->data + to->size;
-    }
     if (out->status == 0 && out->pieces) {
         out->status = out->pieces->ops->reserve(out->pieces, size);
         p = out->status == 0 ? to->data + to->size : NULL;
@@ -27,6 +22,16 @@ static uint8_t *reserve(struct kv_redis_out *out, size_t size)
         out->status = p ? 0 : to->max_size - to->size < size ? KV_TOO_LARGE : KV_NO_MEMORY;
     }
     return p;
+}
+
+/* Room for so many bytes; NULL: a write has failed. */
+static KV_INLINE uint8_t *reserve(struct kv_redis_out *out, size_t size)
+{
+    struct kv_buf *to = out->to;
+
+    kv_fiber_step_by(size / KV_FIBER_STEP_BYTES);
+    return out->status == 0 && to->capacity - to->size >= size ? to->data + to->size
+                                                               : make_room(out, size);
 }
 
 void kv_redis_write_raw(struct kv_redis_out *out, struct kv_slice bytes)

@@ -124,11 +124,11 @@ void kv_machine_read(struct kv_machine *machine,
     (void)kv_machine_try_read(machine, request, 0, fn, arg);
 }
 
-bool kv_machine_try_read(struct kv_machine *machine,
-                         const Kv__Request *request,
-                         uint64_t max_elements,
-                         kv_machine_reply_fn fn,
-                         void *arg)
+KV_INLINE bool kv_machine_try_read(struct kv_machine *machine,
+                                   const Kv__Request *request,
+                                   uint64_t max_elements,
+                                   kv_machine_reply_fn fn,
+                                   void *arg)
 {
     struct kv_store *store = &machine->store;
     bool is_answered;

@@ -407,7 +407,7 @@ __attribute__((cold, noinline)) static void copy_status(struct kv_net_thread *th
     thread->status_version = version;
 }
 
-const struct kv_node_status *kv_net_thread_status(struct kv_net_thread *thread)
+KV_INLINE const struct kv_node_status *kv_net_thread_status(struct kv_net_thread *thread)
 {
     const unsigned version =
         atomic_load_explicit(&thread->server->status_version, memory_order_acquire);

@@ -122,17 +122,25 @@ static void count_answer(struct kv_redis_tally *tally,
     }
 }
 
+static KV_APART void add_error(struct kv_redis_tally *tally,
+                               const struct kv_redis_call *call,
+                               struct kv_slice answer,
+                               uint64_t duration_ns)
+{
+    count_error(call->host, answer);
+    count_answer(tally, call, true, answer.size, duration_ns);
+}
+
 KV_FLAT void kv_redis_tally_add(struct kv_redis_tally *tally,
                                 const struct kv_redis_call *call,
                                 struct kv_slice answer,
                                 uint64_t duration_ns)
 {
-    const bool is_error = answer.size > 0 && answer.data[0] == '-';
-
-    if (is_error) {
-        count_error(call->host, answer);
+    if (answer.size > 0 && answer.data[0] == '-') {
+        add_error(tally, call, answer, duration_ns);
+    } else {
+        count_answer(tally, call, false, answer.size, duration_ns);
     }
-    count_answer(tally, call, is_error, answer.size, duration_ns);
 }
 
 void kv_redis_tally_add_done(struct kv_redis_tally *tally,

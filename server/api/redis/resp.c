@@ -114,7 +114,7 @@ static KV_INLINE int ask(struct resp_conn *resp,
                          struct kv_slice *rest)
 {
     struct kv_pipeline_command *command = kv_resp_command(batch, call);
-    const bool blocks = kv_command_waits(call->request);
+    const bool blocks = resp->pipeline.blocks; /* check() has found that */
     int status = command ? kv_resp_track(resp, command, call) : KV_NO_MEMORY;
 
     status = status ? status : kv_pipeline_ask(&resp->conn, command, rest);
@@ -125,10 +125,9 @@ static KV_INLINE int ask(struct resp_conn *resp,
     return status;
 }
 
-/* Gives the client what its commands must know of the node. */
-static void tell_status(struct kv_net_thread *thread, struct kv_redis_client *client)
+static KV_APART void tell_new_status(const struct kv_node_status *status,
+                                     struct kv_redis_client *client)
 {
-    const struct kv_node_status *status = kv_net_thread_status(thread);
     const uint32_t version = status->awaits_version ? KV_MACHINE_VERSION : status->machine_version;
 
     client->machine_version = version;
@@ -136,15 +135,28 @@ static void tell_status(struct kv_net_thread *thread, struct kv_redis_client *cl
     client->lacks_absent_since = version < ABSENT_SINCE_VERSION;
     client->lacks_json = version < KV_JSON_VERSION;
     client->version = version < 11 ? KV_REDIS_VERSION_BEFORE_11 : KV_REDIS_VERSION;
-    client->shard_mode =
-        (uint8_t)(thread->shards ? thread->shards->mode : KV__SHARD_MODE__SHARDS_OFF);
-    client->is_wide =
-        status->settings.redis_wide && client->shard_mode == KV__SHARD_MODE__SHARDS_OFF;
     /* No node looks into a compressed transaction for fields that are too new. So a translation
      * sets a field of a later version only if that version is active. */
     client->allowance_bytes =
         status->machine_version >= KV_SINCE_LARGE_MULTI ? status->allowance_bytes : 0;
     client->is_loading = !status->has_caught_up;
+}
+
+/* Gives the client what its commands must know of the node. */
+static void tell_status(struct resp_conn *resp)
+{
+    struct kv_net_thread *thread = resp->conn.thread;
+    const struct kv_node_status *status = kv_net_thread_status(thread);
+    struct kv_redis_client *client = &resp->client;
+
+    if (resp->told_status != thread->status_version + UINT64_C(1)) {
+        resp->told_status = thread->status_version + UINT64_C(1);
+        tell_new_status(status, client);
+    }
+    client->shard_mode =
+        (uint8_t)(thread->shards ? thread->shards->mode : KV__SHARD_MODE__SHARDS_OFF);
+    client->is_wide =
+        status->settings.redis_wide && client->shard_mode == KV__SHARD_MODE__SHARDS_OFF;
 }
 
 /* Translates a command, and does what it changes of client tracking. NULL: no memory. */
@@ -157,7 +169,7 @@ static KV_INLINE struct kv_redis_call *translate(struct resp_conn *resp,
     struct kv_redis_call *call = resp->paused.call;
     struct kv_error error;
 
-    tell_status(resp->conn.thread, &resp->client);
+    tell_status(resp);
     resp->client.pause_ns = resp->conn.thread->now_ns + KV_NET_SLICE_NS;
     if (call) {
         kv_redis_translate_more(call, out);
@@ -234,7 +246,7 @@ static KV_INLINE int run(struct resp_conn *resp,
     }
     atomic_store_explicit(&resp->client.spoke_ns, resp->conn.thread->now_ns, memory_order_relaxed);
     atomic_store_explicit(&resp->client.shown, call->command, memory_order_relaxed);
-    resp->began_pause = !resp->was_paused && call->request && call->has_client_pause;
+    resp->began_pause = call->has_client_pause && !resp->was_paused && call->request;
     kv_stats_add(&resp->conn.thread->stats.requests, 1);
     kv_redis_monitor(call);
     if (resp->conn.thread->shards &&

@@ -231,7 +231,7 @@ conclude(struct kv_conn *conn, struct kv_pipeline_command *command, struct kv_sl
 /* A command sees the subscriptions that its connection has changed before it. The pieces of
  * SYNC keep the permits of the first one, so they wait here for the rate of bytes. The node keeps
  * no order between a staged write and the writes before it. */
-static bool must_wait(struct kv_conn *conn, const struct kv_pipeline_command *command)
+static KV_APART bool waits_for_any(struct kv_conn *conn, const struct kv_pipeline_command *command)
 {
     struct resp_conn *resp = (struct resp_conn *)conn;
     const struct kv_redis_call *call = command->request.owner;
@@ -245,6 +245,21 @@ static bool must_wait(struct kv_conn *conn, const struct kv_pipeline_command *co
            (resp->sync && kv_resp_sync_waits(resp)) ||
            (call->staged && kv_pipeline_has_sent(conn)) ||
            (call->long_reply == KV_REDIS_LONG_REPLY_WANTED && kv_resp_reply_waits(resp, command));
+}
+
+/* Most commands have none of those reasons. */
+static bool must_wait(struct kv_conn *conn, const struct kv_pipeline_command *command)
+{
+    struct resp_conn *resp = (struct resp_conn *)conn;
+    const struct kv_redis_call *call = command->request.owner;
+
+    if ((resp->spared.n | resp->fetched.n | call->n_parts | call->long_reply) != 0 ||
+        resp->n_changes > 0 || resp->sync || call->staged || kv_resp_is_paused(resp) ||
+        atomic_load_explicit(&resp->client.is_paused, memory_order_relaxed) ||
+        (resp->pipeline.decoded.cls == KV_COMMAND_WRITE && kv_resp_may_fetch_much(call))) {
+        return waits_for_any(conn, command);
+    }
+    return false;
 }
 
 const struct kv_pipeline_ops kv_resp_pipeline_ops = {

@@ -120,7 +120,8 @@ struct resp_conn {
     struct resp_dialog dialog;
     struct resp_paused paused;
     struct resp_claim claim;
-    struct resp_sync *sync;                /* an RDB file is being sent; else NULL */
+    struct resp_sync *sync; /* an RDB file is being sent; else NULL */
+    uint64_t told_status;   /* 1 + the version of the status that `client` has; 0: none */
     uint64_t stale_status, stale_since_ns; /* of a command that waits for a newer status */
     bool was_paused;                       /* before the first slice of the last command */
     bool began_pause; /* the last command is an EXEC that has begun a CLIENT PAUSE */
@@ -149,6 +150,8 @@ bool kv_resp_withholds(const Kv__Request *request, const Kv__Reply *reply);
 void kv_resp_spare(struct resp_conn *resp, const struct kv_redis_call *call);
 /* Makes the verdict on the checked command a refusal if that would remove data of a spared key. */
 void kv_resp_check_spared(struct resp_conn *resp, const struct kv_redis_call *call);
+/* Tells whether a call with a request may fetch enough to meet a limit. One element never does. */
+bool kv_resp_may_fetch_much(const struct kv_redis_call *call);
 /* Tells whether the checked write must wait, because it discards data that an unanswered write
  * fetches. Otherwise notes the keys that it fetches itself. */
 bool kv_resp_waits_for_fetch(struct resp_conn *resp, const struct kv_redis_call *call);

@@ -1,4 +1,5 @@
 /* Replies become the bytes for a client of redis. On the core, or on the read worker. */
+#include "common/inline.h"
 #include "proto/pack.h"
 #include "server/api/redis/resp_conn.h"
 
@@ -12,6 +13,18 @@ static int pack(const Kv__Reply *reply, struct kv_buf *to)
     }
     to->size += kv_proto_pack(&reply->base, bytes);
     return 0;
+}
+
+static KV_APART void note_limits(struct kv_redis_call *call, bool is_write, const Kv__Reply *reply)
+{
+    if (!is_write) {
+        call->meets_limit = kv_resp_withholds(call->request, reply);
+    } else if (reply->code == KV__CODE__TOO_LARGE) {
+        call->meets_limit = true;
+        kv_resp_note_reply_limit(call, reply);
+    } else {
+        call->meets_limit = reply->result_case == KV__REPLY__RESULT_SCRIPT && reply->hint;
+    }
 }
 
 int kv_resp_render(const struct kv_net_request *request,
@@ -28,14 +41,10 @@ int kv_resp_render(const struct kv_net_request *request,
     if (call->step) {
         return pack(reply, to);
     }
-    if (request->op.cls == KV_COMMAND_WRITE) {
-        call->meets_limit = reply->code == KV__CODE__TOO_LARGE ||
-                            (reply->result_case == KV__REPLY__RESULT_SCRIPT && reply->hint);
-    } else if (reply->result_case != KV__REPLY__RESULT_GET) {
-        call->meets_limit = kv_resp_withholds(call->request, reply);
-    }
-    if (reply->code == KV__CODE__TOO_LARGE && request->op.cls == KV_COMMAND_WRITE) {
-        kv_resp_note_reply_limit(request->owner, reply);
+    if (reply->code != KV__CODE__OK || reply->hint ||
+        call->long_reply != KV_REDIS_LONG_REPLY_NONE ||
+        (request->op.cls != KV_COMMAND_WRITE && reply->result_case != KV__REPLY__RESULT_GET)) {
+        note_limits(call, request->op.cls == KV_COMMAND_WRITE, reply);
     }
     out.protocol = call->protocol;
     kv_redis_render(call, reply, &out);

@@ -147,15 +147,11 @@ void kv_resp_check_spared(struct resp_conn *resp, const struct kv_redis_call *ca
 
 /* ---------------------------------------------------------------- writes that fetch */
 
-/* Tells whether a command of a write may fetch enough to meet a limit. One element never does. */
-static KV_INLINE bool may_fetch_much(const struct kv_redis_call *call)
+KV_INLINE bool kv_resp_may_fetch_much(const struct kv_redis_call *call)
 {
     const struct kv_redis_command *command = call->command;
     const uint32_t stated = command->first_key | command->other_keys;
 
-    if (!call->request) {
-        return false;
-    }
     if (stated != 0 && !(stated & KV_REDIS_KEY_ACCESS)) {
         return call->n_words > 3 && command->translate == kv_redis_translate_set &&
                fetches(call, true);
@@ -179,8 +175,7 @@ static bool discards(const struct resp_spared *fetched, const struct kv_redis_ca
     return (may_discard || call->flush) && removes(fetched, call);
 }
 
-static KV_APART bool discards_any(const struct resp_spared *fetched,
-                                  const struct kv_redis_call *call)
+static bool discards_any(const struct resp_spared *fetched, const struct kv_redis_call *call)
 {
     bool found = !call->group && call->n_parts == 0 && discards(fetched, call);
 
@@ -193,7 +188,7 @@ static KV_APART bool discards_any(const struct resp_spared *fetched,
     return found;
 }
 
-KV_INLINE bool kv_resp_waits_for_fetch(struct resp_conn *resp, const struct kv_redis_call *call)
+bool kv_resp_waits_for_fetch(struct resp_conn *resp, const struct kv_redis_call *call)
 {
     struct resp_spared *fetched = &resp->fetched;
 
@@ -208,11 +203,11 @@ KV_INLINE bool kv_resp_waits_for_fetch(struct resp_conn *resp, const struct kv_r
         return false;
     }
     /* Nothing follows a group before its answer. */
-    if (call->n_parts == 0 && may_fetch_much(call) && !call->group) {
+    if (call->n_parts == 0 && kv_resp_may_fetch_much(call) && !call->group) {
         add_keys(fetched, call);
     }
     for (uint32_t i = 0; i < call->n_parts && fetched->n <= KV_RESP_SPARED_MAX; i++) {
-        if (may_fetch_much(call->parts[i])) {
+        if (call->parts[i]->request && kv_resp_may_fetch_much(call->parts[i])) {
             add_keys(fetched, call->parts[i]);
         }
     }

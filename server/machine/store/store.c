@@ -96,7 +96,7 @@ struct kv_record *kv_store_peek(const struct kv_store *store, struct kv_slice ke
     return record && !record->tombstone ? record : NULL;
 }
 
-struct kv_record *kv_store_get(const struct kv_store *store, struct kv_slice key)
+KV_INLINE struct kv_record *kv_store_get(const struct kv_store *store, struct kv_slice key)
 {
     struct kv_record *record = kv_store_peek(store, key);
 

@@ -663,7 +663,7 @@ kv_pipeline_receive(struct kv_conn *conn, struct kv_net_answer *answer, struct k
 
 /* Tells whether a further small answer needs no wake(): the connection will be flushed in this
  * turn, which accounts for its buffers, and no command waits for the answer. */
-static bool is_within_run(const struct kv_conn *conn)
+static KV_INLINE bool is_within_run(const struct kv_conn *conn)
 {
     return conn->dirty && !conn->write_under_way && !conn->is_busy &&
            conn->out.small.size < UNACCOUNTED_BYTES_MAX && conn->out.n_large == 0 &&

@@ -63,7 +63,7 @@ kv_caller_open(struct kv_machine *machine, uint64_t identity, struct kv_caller *
     }
 }
 
-void kv_caller_close(struct kv_caller *caller)
+KV_INLINE void kv_caller_close(struct kv_caller *caller)
 {
     kv_rights_release(caller->rights);
     *caller = (struct kv_caller){0};

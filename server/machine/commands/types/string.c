@@ -19,11 +19,11 @@ static bool may_be_long(const Kv__Request *request, const struct kv_machine_sett
            settings->value_bytes == KV_VALUE_BYTES_MAX;
 }
 
-static int check_key_value(const Kv__Request *request,
-                           ProtobufCBinaryData key,
-                           ProtobufCBinaryData value,
-                           const struct kv_machine_settings *settings,
-                           struct kv_error *ret_error)
+static KV_INLINE int check_key_value(const Kv__Request *request,
+                                     ProtobufCBinaryData key,
+                                     ProtobufCBinaryData value,
+                                     const struct kv_machine_settings *settings,
+                                     struct kv_error *ret_error)
 {
     int status = kv_check_key(key, settings, ret_error);
 
