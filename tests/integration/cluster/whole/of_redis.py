@@ -377,7 +377,8 @@ class Cases:
                 functools.partial(answer_of, self.ours.connection, command.name, sent),
                 functools.partial(self.restore, self.ours, command, keys),
                 functools.partial(self.ask_peer, command, keys, sent, limit) if has_peer else None,
-                (command.name, place, limit == "data-limit") if limit in LOWERED else None,
+                (command.name, place, limit == "data-limit", *deleted)
+                if limit in LOWERED else None,
             )
         for server in (self.ours, self.theirs) if command.fill else ():
             server.fill()

@@ -5,6 +5,7 @@ from contextlib import ExitStack
 
 import pytest
 
+from ended import SANITIZE
 from kvcluster import WITH_REDIS, Cluster
 from resp import ask, encode, say
 
@@ -119,6 +120,7 @@ def test_a_later_write_of_the_pipeline_stays_later(client):
     assert b"later" not in drained
 
 
+@pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer has its own memory")
 def test_small_nodes_drain_several_lists_at_once(tmp_path):
     element, names = b"v" * 1000, "abcdef"
     options = [WITH_REDIS, "--memory-limit=512MiB"]
