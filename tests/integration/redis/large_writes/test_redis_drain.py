@@ -127,7 +127,7 @@ def test_small_nodes_drain_several_lists_at_once(tmp_path):
     with Cluster(tmp_path, options=options) as cluster, ExitStack() as stack:
         clients = [stack.enter_context(cluster.followers()[0].redis()) for _ in names]
         for name in names:
-            ask(clients[0], [("RPUSH", name, *[element] * 1000)] * 17)
+            assert ask(clients[0], [("RPUSH", name, *[element] * 1000)] * 17)[-1] == b":17000\r\n"
         for name, client in zip(names, clients):
             client.send(encode("MULTI") + encode("LRANGE", name, 0, -1)
                         + encode("DEL", name) + encode("EXEC"))
