@@ -2,6 +2,8 @@
 
 #include "common/assert.h"
 #include "common/reached.h"
+#include "proto/keyspace.h"
+#include "proto/redis/glob.h"
 #include "server/machine/state/internal.h"
 #include "tests/sim/check/amounts.h"
 #include "tests/sim/check/policy.h"
@@ -187,7 +189,17 @@ struct listing {
     const Kv__RangeResult *found;
     uint64_t n;
     bool differs;
+    const Kv__KeyGlob *glob; /* of the request; a listing in pieces does not apply it */
 };
+
+static bool passes_glob(const Kv__KeyGlob *glob, struct kv_slice key)
+{
+    const size_t offset = kv_keyspace_is_empty_key(key) ? key.size : glob->offset;
+    struct kv_redis_matcher matcher;
+
+    kv_redis_matcher_init(&matcher, kv_slice_of(glob->text.data, glob->text.len));
+    return key.size >= offset && kv_redis_matcher_accepts(&matcher, kv_slice_after(key, offset));
+}
 
 static void on_keys(void *arg, Kv__RangeResult *result, int64_t revision)
 {
@@ -199,6 +211,9 @@ static void on_keys(void *arg, Kv__RangeResult *result, int64_t revision)
 
         if (!policy_may(&listing->access->policy, listing->identity, key, POLICY_READ)) {
             KV_REACHED("key-left-out");
+            continue;
+        }
+        if (listing->glob && !passes_glob(listing->glob, key)) {
             continue;
         }
         if (listing->n < listing->found->n_kvs) {
@@ -228,7 +243,7 @@ static bool has_readable_total(const struct access *access, const struct access_
 {
     static const Kv__RangeResult nothing = KV__RANGE_RESULT__INIT;
     const Kv__Request *request = answer->request;
-    struct listing listing = {access, request->identity, &nothing, 0, false};
+    struct listing listing = {access, request->identity, &nothing, 0, false, NULL};
     Kv__Range range = KV__RANGE__INIT;
 
     for (size_t i = 0; i < answer->found->n_kvs; i++) {
@@ -250,7 +265,7 @@ static bool has_readable_keys(const struct access *access, const struct access_a
 {
     const Kv__Request *request = answer->request;
     const Kv__RangeResult *found = answer->found;
-    struct listing listing = {access, request->identity, found, 0, false};
+    struct listing listing = {access, request->identity, found, 0, false, NULL};
     Kv__Range range = KV__RANGE__INIT;
     int status;
 
@@ -266,6 +281,7 @@ static bool has_readable_keys(const struct access *access, const struct access_a
         range.at_revision = found->revision;
         range.cursor = answer->cursor.len > 0 ? answer->cursor : range.cursor;
         range.limit = 0;
+        listing.glob = range.glob;
         range.count_only = range.permitted_only = false;
     }
     range.keys_only = true;
