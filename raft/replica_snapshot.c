@@ -163,6 +163,8 @@ int kv_replica_read_log(struct kv_replica *r,
     return 0;
 }
 
+enum { PROMPT_TRIES_MAX = 2 };
+
 int kv_replica_take_snapshot(struct kv_replica *r)
 {
     struct kv_snapshots *s = &r->snapshots;
@@ -177,7 +179,15 @@ int kv_replica_take_snapshot(struct kv_replica *r)
             r->options.arg, 0, newest->index, newest->size_bytes, &s->take.error);
         return 0;
     }
-    if (kv_replica_is_installing(r) || r->last_now_ms < s->retry_ms) {
+    if (kv_replica_is_installing(r)) {
+        return KV_BUSY;
+    }
+    /* One burst of changes, as after a large deletion, makes the node give up a snapshot. That is
+     * no failure, so somebody who waits gets the next tries without the pause. */
+    if (s->take.is_cancelled && s->take.n_given_up <= PROMPT_TRIES_MAX && !s->is_quiescing) {
+        s->retry_ms = 0;
+    }
+    if (r->last_now_ms < s->retry_ms) {
         return KV_BUSY;
     }
     s->take.is_wanted = true;

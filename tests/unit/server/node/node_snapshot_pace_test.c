@@ -211,6 +211,18 @@ static void the_snapshot_after_one_that_was_given_up_does_not_rest(void **state)
     cluster_free(rig.cluster);
 }
 
+static void a_wanted_snapshot_follows_at_once_on_one_that_was_given_up(void **state)
+{
+    struct rig rig = rig_that_rests();
+
+    (void)state;
+    assert_true(kv_replica_give_up_snapshot(cluster_node(rig.cluster, 1)->replica, true));
+    cluster_run_ms(rig.cluster, KV_SNAPSHOT_RETRY_MS / 10);
+    assert_false(snapshots_of(&rig, 1)->take.under_way);
+    assert_in_range(snapshot_ms(&rig, 10), 0, KV_SNAPSHOT_RETRY_MS / 2);
+    cluster_free(rig.cluster);
+}
+
 static void a_peer_gets_short_pieces_beside_writes(void **state)
 {
     struct rig rig = new_rig(3, 0);
@@ -268,6 +280,7 @@ int main(void)
         cmocka_unit_test(a_rest_ends_without_further_writes),
         cmocka_unit_test(a_node_stops_during_a_rest),
         cmocka_unit_test(the_snapshot_after_one_that_was_given_up_does_not_rest),
+        cmocka_unit_test(a_wanted_snapshot_follows_at_once_on_one_that_was_given_up),
         cmocka_unit_test(a_peer_gets_short_pieces_beside_writes),
         cmocka_unit_test(a_start_takes_no_snapshot_before_its_log_is_applied),
     };
