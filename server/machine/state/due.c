@@ -155,9 +155,12 @@ int kv_due_visit(struct kv_machine *machine,
 
 /* ---------------------------------------------------------------- reads */
 
+/* A *part* is a compare or an operation of a transaction. Any other request is one part. */
 struct kv_due_progress {
     int64_t passed_ms;
-    size_t n_ranges; /* of the request, which are searched to their end */
+    bool is_trial;
+    size_t n_parts; /* that are searched to their end */
+    size_t n_needs; /* the same for the keys and ranges of the next part */
     size_t size;
     uint8_t from[]; /* the next range is searched up to this key */
 };
@@ -166,9 +169,12 @@ struct kv_due_progress {
 struct search {
     struct kv_machine *machine;
     const struct kv_due_read *read;
+    const struct kv_due_progress *resumed; /* of the current part; NULL: it is searched whole */
     int64_t passed_ms;
     size_t n_looks;
-    size_t n_ranges;    /* that were met */
+    size_t n_searched;  /* keys and ranges */
+    size_t n_parts;     /* before the current one */
+    size_t n_needs;     /* of the current part, which were met */
     uint64_t page_keys; /* that are left of the page that is searched; 0: a whole range is */
 };
 enum { PAGE_ENDS = 2 };
@@ -196,8 +202,14 @@ static void keep_progress(const struct search *search, struct kv_slice key)
     /* Without memory the next try repeats this one. */
     progress = malloc(sizeof *progress + key.size);
     if (progress) {
-        *progress = (struct kv_due_progress){search->passed_ms, search->n_ranges - 1, key.size};
-        memcpy(progress->from, key.data, key.size);
+        *progress = (struct kv_due_progress){.passed_ms = search->passed_ms,
+                                             .is_trial = search->read->is_trial,
+                                             .n_parts = search->n_parts,
+                                             .n_needs = search->n_needs - 1,
+                                             .size = key.size};
+        if (key.size > 0) {
+            memcpy(progress->from, key.data, key.size);
+        }
         free(*search->read->progress);
         *search->read->progress = progress;
     }
@@ -217,44 +229,60 @@ static int search_at(void *arg, const struct kv_record *record)
     return 1;
 }
 
+/* Counts a key or range. Tells whether an earlier try has searched all of it. */
+static bool was_searched(struct search *search)
+{
+    return ++search->n_needs <= (search->resumed ? search->resumed->n_needs : 0);
+}
+
 static int search_range(struct search *search, const Kv__KeyRange *range, struct kv_slice from)
 {
-    const struct kv_due_progress *progress =
-        search->read->progress ? *search->read->progress : NULL;
+    const struct kv_due_progress *resumed = search->resumed;
     Kv__KeyRange unfiltered = *range;
     struct kv_walk walk = {.range = &unfiltered, .from = from, .fn = search_at, .arg = search};
 
     /* Keys that a filter of slots leaves out count as looks, too. */
     unfiltered.served_slots = false;
     unfiltered.slots.len = 0;
-    progress = progress && progress->passed_ms == search->passed_ms ? progress : NULL;
     if (search->page_keys == 0) {
-        const size_t index = search->n_ranges++;
-
-        if (progress && index < progress->n_ranges) {
+        if (was_searched(search)) {
             return 0;
         }
-        if (progress && index == progress->n_ranges) {
-            walk.from = kv_slice_of(progress->from, progress->size);
+        if (resumed && search->n_needs == resumed->n_needs + 1) {
+            walk.from = kv_slice_of(resumed->from, resumed->size);
+        }
+        if (++search->n_searched > KV_DUE_NEEDS_MAX) {
+            keep_progress(search, walk.from);
+            return 1;
         }
     }
     return kv_walk_keys(&search->machine->store, &walk) == 1;
 }
 
+static int search_key(struct search *search, struct kv_slice key)
+{
+    struct kv_store *store = &search->machine->store;
+    const size_t mark = kv_copies_mark(&store->copies);
+    bool waits;
+
+    if (was_searched(search)) {
+        return 0;
+    }
+    waits = ++search->n_searched > KV_DUE_NEEDS_MAX ||
+            kv_due_is_key(search->machine, kv_store_peek(store, key), search->passed_ms);
+    kv_copies_rewind(&store->copies, mark);
+    if (waits) {
+        keep_progress(search, kv_slice_of(NULL, 0));
+    }
+    return waits;
+}
+
 static int search_needed(void *arg, const struct kv_need *need)
 {
-    struct search *search = arg;
-    struct kv_store *store = &search->machine->store;
-
     if (need->kind == KV_NEED_KEY) {
-        const size_t mark = kv_copies_mark(&store->copies);
-        const bool is_due =
-            kv_due_is_key(search->machine, kv_store_peek(store, need->name), search->passed_ms);
-
-        kv_copies_rewind(&store->copies, mark);
-        return is_due;
+        return search_key(arg, need->name);
     }
-    return need->kind == KV_NEED_KEYS ? search_range(search, need->range, kv_slice_of(NULL, 0)) : 0;
+    return need->kind == KV_NEED_KEYS ? search_range(arg, need->range, kv_slice_of(NULL, 0)) : 0;
 }
 
 /* Tells whether a Range returns just the first `limit` keys after its cursor. */
@@ -294,11 +322,26 @@ static bool may_have_due_hash(const struct kv_store *store, int64_t lease_id)
     return kv_tree_count(&store->fields) > 0 && kv_lease_keys_count(store, lease_id) > 0;
 }
 
+static int search_request(struct search *search, const Kv__Request *request);
+
+static size_t count_parts(const Kv__Txn *txn)
+{
+    return txn->n_compares + txn->n_then + txn->n_otherwise;
+}
+
+static int search_part(struct search *search, const Kv__Txn *txn, size_t i)
+{
+    if (i < txn->n_compares) {
+        return search_range(search, txn->compares[i]->range, kv_slice_of(NULL, 0));
+    }
+    i -= txn->n_compares;
+    return search_request(search, i < txn->n_then ? txn->then[i] : txn->otherwise[i - txn->n_then]);
+}
+
 /* Validation bounds the depth. */
 static int search_request(struct search *search, const Kv__Request *request)
 {
     const struct kv_machine *machine = search->machine;
-    const Kv__Txn *txn = request->txn;
     int waits = 0;
 
     switch (request->command_case) {
@@ -311,17 +354,30 @@ static int search_request(struct search *search, const Kv__Request *request)
     case KV__REQUEST__COMMAND_LEASE_LIST:
         return has_due_lease(machine, search->passed_ms);
     case KV__REQUEST__COMMAND_TXN:
-        for (size_t i = 0; i < txn->n_compares && !waits; i++) {
-            waits = search_range(search, txn->compares[i]->range, kv_slice_of(NULL, 0));
-        }
-        for (size_t i = 0; i < txn->n_then + txn->n_otherwise && !waits; i++) {
-            waits = search_request(
-                search, i < txn->n_then ? txn->then[i] : txn->otherwise[i - txn->n_then]);
+        for (size_t i = 0; i < count_parts(request->txn) && !waits; i++) {
+            waits = search_part(search, request->txn, i);
         }
         return waits;
     default:
         return kv_command_needs(request, search_needed, search);
     }
+}
+
+/* Begins at the part at which the last try has ended. */
+static int search_rest(struct search *search, const Kv__Request *request)
+{
+    if (request->command_case != KV__REQUEST__COMMAND_TXN) {
+        return search_request(search, request);
+    }
+    search->n_parts = search->resumed ? search->resumed->n_parts : 0;
+    for (; search->n_parts < count_parts(request->txn); search->n_parts++) {
+        if (search_part(search, request->txn, search->n_parts)) {
+            return 1;
+        }
+        search->resumed = NULL;
+        search->n_needs = 0;
+    }
+    return 0;
 }
 
 /* Validation bounds the depth. */
@@ -353,11 +409,17 @@ static bool waits_for_flush(struct kv_store *store, const struct kv_due_read *re
 
 static KV_APART bool waits(struct kv_machine *machine, const struct kv_due_read *read, bool has_due)
 {
+    const struct kv_due_progress *progress = read->progress ? *read->progress : NULL;
     struct search search = {.machine = machine, .read = read, .passed_ms = read->now_ms - 1};
 
-    return (!read->is_trial && has_script(read->request)) ||
-           (kv_machine_is_flushing(machine) && waits_for_flush(&machine->store, read)) ||
-           (has_due && search_request(&search, read->request));
+    if (progress && progress->passed_ms == search.passed_ms &&
+        progress->is_trial == read->is_trial) {
+        search.resumed = progress;
+    }
+    /* An earlier try that has made progress has found no script. */
+    return (kv_machine_is_flushing(machine) && waits_for_flush(&machine->store, read)) ||
+           (!read->is_trial && !search.resumed && has_script(read->request)) ||
+           (has_due && search_rest(&search, read->request));
 }
 
 KV_INLINE bool kv_machine_read_waits(struct kv_machine *machine, const struct kv_due_read *read)

@@ -9,7 +9,10 @@
 
 struct kv_machine;
 
-/* How far the ranges of a waiting read are known to have no due key. The read's owner frees it. */
+/* The keys and ranges that one try of a read looks up: a few milliseconds. */
+enum { KV_DUE_NEEDS_MAX = 8192 };
+
+/* How far a waiting read is known to have no due key. The read's owner frees it. */
 struct kv_due_progress;
 
 struct kv_due_read {
@@ -22,7 +25,7 @@ struct kv_due_read {
 };
 
 /* Tells whether the read must try again after the next entry. It might see a flushed key, or a key,
- * field or lease whose deadline is before now_ms. Each try does bounded work on its ranges. */
+ * field or lease whose deadline is before now_ms. Each try does bounded work. */
 bool kv_machine_read_waits(struct kv_machine *machine, const struct kv_due_read *read);
 /* The same for a read that is no trial, and keeps no progress. */
 bool kv_machine_meets_due(struct kv_machine *machine, const Kv__Request *request, int64_t now_ms);

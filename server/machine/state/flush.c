@@ -1,4 +1,5 @@
 #include "server/machine/state/flush.h"
+#include "server/machine/state/due.h"
 
 #include "common/assert.h"
 #include "common/fiber.h"
@@ -226,6 +227,7 @@ struct search {
     struct kv_store *store;
     bool hides;
     size_t n_looks;
+    size_t n_searched; /* keys and ranges; a read with too many waits for the end of the flush */
 };
 
 static int search_at(void *arg, const struct kv_record *record)
@@ -242,12 +244,16 @@ static int search_needed(void *arg, const struct kv_need *need)
     const size_t mark = kv_copies_mark(&store->copies);
     bool is_flushed;
 
+    /* A range of one key is read like any other range. */
+    if (need->kind != KV_NEED_KEYS &&
+        (need->kind != KV_NEED_KEY || (search->hides && !need->range))) {
+        return 0;
+    }
+    if (++search->n_searched > KV_DUE_NEEDS_MAX) {
+        return 1;
+    }
     if (need->kind == KV_NEED_KEYS) {
         return walk_listed(store, need->range, search_at, search);
-    }
-    /* A range of one key is read like any other range. */
-    if (need->kind != KV_NEED_KEY || (search->hides && !need->range)) {
-        return 0;
     }
     is_flushed = kv_flush_has(store, kv_store_peek(store, need->name));
     kv_copies_rewind(&store->copies, mark);
@@ -257,5 +263,5 @@ static int search_needed(void *arg, const struct kv_need *need)
 bool kv_flush_meets(struct kv_store *store, const Kv__Request *request, bool hides)
 {
     return store->flushed.n > 0 &&
-           kv_command_needs(request, search_needed, &(struct search){store, hides, 0}) != 0;
+           kv_command_needs(request, search_needed, &(struct search){store, hides, 0, 0}) != 0;
 }

@@ -416,6 +416,59 @@ static void a_read_waits_only_for_due_keys_that_it_would_return(void **state)
     assert_int_equal(slow.reply->count->count, 5200);
 }
 
+/* Returns the entries for which a read of `n` keys and then `last` waits. */
+static unsigned entries_for_many(bool is_txn, unsigned n, const char *last)
+{
+    Kv__Request *live = request_of("strlen { key: 'cfg/0000' }");
+    Kv__Request *final = request_of("strlen { key: '%s' }", last);
+    Kv__Request **operations = calloc(n + 1, sizeof *operations);
+    ProtobufCBinaryData *keys = calloc(n + 1, sizeof *keys);
+    Kv__GetMany many = KV__GET_MANY__INIT;
+    Kv__Txn txn = KV__TXN__INIT;
+    Kv__Request request = KV__REQUEST__INIT;
+    struct kv_due_progress *progress = NULL;
+    const struct kv_due_read read = {&request, slow.rig.cluster_time_ms, false, &progress};
+    unsigned n_entries = 0;
+
+    for (unsigned i = 0; i <= n; i++) {
+        operations[i] = i < n ? live : final;
+        keys[i] = operations[i]->strlen->key;
+    }
+    txn.then = operations;
+    many.keys = keys;
+    txn.n_then = many.n_keys = n + 1;
+    request.command_case = is_txn ? KV__REQUEST__COMMAND_TXN : KV__REQUEST__COMMAND_GET_MANY;
+    if (is_txn) {
+        request.txn = &txn;
+    } else {
+        request.get_many = &many;
+    }
+    for (; kv_machine_read_waits(slow.rig.machine, &read); n_entries++) {
+        machine_rig_pass_time(&slow.rig, 0);
+    }
+    free(progress);
+    free(keys);
+    free(operations);
+    kv__request__free_unpacked(live, NULL);
+    kv__request__free_unpacked(final, NULL);
+    return n_entries;
+}
+
+static void a_read_of_many_keys_is_searched_in_steps(void **state)
+{
+    (void)state;
+    put_keys(&slow, "cfg/", 1, "");
+    put_keys(&slow, "ttl/", 300, "ttl_ms: 5");
+    machine_rig_pass_time(&slow.rig, 10);
+    for (int is_txn = 0; is_txn <= 1; is_txn++) {
+        assert_int_equal(entries_for_many(is_txn, KV_DUE_NEEDS_MAX - 1, "cfg/0000"), 0);
+        assert_int_equal(entries_for_many(is_txn, 3 * KV_DUE_NEEDS_MAX, "cfg/0000"), 3);
+    }
+    /* Seven keys have expired, and each entry expires one more. */
+    assert_int_equal(entries_for_many(false, KV_DUE_NEEDS_MAX, "ttl/0099"), 93);
+    assert_int_equal(entries_for_many(true, KV_DUE_NEEDS_MAX, "ttl/0199"), 100);
+}
+
 static void a_write_expires_only_the_due_keys_of_its_range(void **state)
 {
     (void)state;
@@ -464,6 +517,7 @@ int main(void)
         CASE(a_waiter_does_not_revive_its_flushed_destination),
         CASE(an_expiring_field_does_not_revive_its_flushed_hash),
         CASE(a_read_waits_only_for_due_keys_that_it_would_return),
+        CASE(a_read_of_many_keys_is_searched_in_steps),
         CASE(a_write_expires_only_the_due_keys_of_its_range),
         CASE(a_write_gets_busy_for_a_backlog_above_its_allowance),
     };
