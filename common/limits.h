@@ -143,6 +143,7 @@
 #define KV_CHANNEL_PUSHES_MAX 4194304u       /* in a turn: 256 MiB on their way to the threads */
 #define KV_CHANNEL_DIRECT_PUSHES_MAX 65536u  /* in a turn; later messages go through the log */
 #define KV_TRACKING_KEYS_MAX 16384u          /* of a connection; then its oldest is invalidated */
+#define KV_TRACKING_READ_KEYS_MAX 32768u     /* of a request; one with more invalidates all */
 #define KV_TRACKING_BYTES_MAX (128 * KV_MIB) /* of a node's tracked keys: a million short ones */
 #define KV_TRACKING_PREFIXES_MAX 256u      /* of a connection: each new one is compared with all */
 #define KV_TRACKING_PREFIX_BYTES_MAX 256u  /* a changed key is looked up once for each size */

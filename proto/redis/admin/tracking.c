@@ -419,7 +419,7 @@ static int add_need(void *arg, const struct kv_need *need)
         keys->all[keys->n] = need->name;
     }
     keys->n += need->kind == KV_NEED_KEY;
-    return 0;
+    return keys->n > KV_TRACKING_READ_KEYS_MAX;
 }
 
 /* Only the machine knows what a script reads, so all keys that it declares are tracked. */
@@ -471,7 +471,7 @@ static void add_keys(const struct kv_redis_call *call, struct keys *keys)
         }
         return;
     }
-    for (uint32_t i = 0; i < call->n_parts; i++) {
+    for (uint32_t i = 0; i < call->n_parts && keys->n <= KV_TRACKING_READ_KEYS_MAX; i++) {
         add_command_keys(call->parts[i], keys);
     }
     add_command_keys(call, keys);
@@ -486,7 +486,7 @@ int kv_redis_tracked_keys(const struct kv_redis_call *call,
     if (call->client->tracking.mode != KV_REDIS_TRACKS_PREFIXES) {
         add_keys(call, &keys);
     }
-    if (keys.n > 0) {
+    if (keys.n > 0 && keys.n <= KV_TRACKING_READ_KEYS_MAX) {
         keys = (struct keys){.all = kv_arena_alloc(call->arena, keys.n * sizeof *keys.all)};
         if (!keys.all) {
             return KV_NO_MEMORY;

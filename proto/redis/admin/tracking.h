@@ -39,7 +39,8 @@ void kv_redis_tracking_end(struct kv_redis_client *client);
 void kv_redis_tracking_leave(struct kv_redis_client *client);
 /* A command of the client is translated: CLIENT CACHING may be used up. */
 void kv_redis_tracking_step(const struct kv_redis_call *call);
-/* Lists the keys that are to be tracked when the call is answered, in its arena. KV_NO_MEMORY. */
+/* Lists the keys that are to be tracked when the call is answered, in its arena. Above
+ * KV_TRACKING_READ_KEYS_MAX it only returns a higher number. KV_NO_MEMORY. */
 int kv_redis_tracked_keys(const struct kv_redis_call *call,
                           const struct kv_slice **ret_keys,
                           size_t *ret_n) KV_MUST_CHECK;

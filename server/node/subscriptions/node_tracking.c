@@ -83,6 +83,12 @@ static void forget_keys(struct kv_node *node, const struct kv_tracker *tracker)
     }
 }
 
+static void invalidate_all(struct kv_node *node, struct kv_tracker *tracker)
+{
+    kv_receiver_send_one(node, &tracker->receiver, &(struct kv_push){.kind = KV_PUSH_INVALID_ALL});
+    forget_keys(node, tracker);
+}
+
 static void evict_key(struct kv_node *node, struct kv_tracked_key *key)
 {
     const struct kv_push push = invalidation(key->name.text);
@@ -217,6 +223,11 @@ void kv_node_track(struct kv_node *node, const struct kv_op *op, int64_t reply_r
     }
     if (op->cls == KV_COMMAND_WRITE && reply_revision > tracker->written_revision) {
         tracker->written_revision = reply_revision;
+    }
+    /* Most of these keys would be invalidated one by one, which would hold the core. */
+    if (tracking->n_keys > KV_TRACKING_READ_KEYS_MAX) {
+        invalidate_all(node, tracker);
+        return;
     }
     for (size_t i = 0; i < tracking->n_keys; i++) {
         const struct kv_slice key = tracking->keys[i];
@@ -403,8 +414,7 @@ void kv_tracking_flush(struct kv_node *node)
 {
     KV_DLIST_FOR_EACH (each, &node->channels.receivers, struct kv_receiver, link) {
         if (each->common.op->listens >= KV_LISTENS_TO_READ_KEYS) {
-            kv_receiver_send_one(node, each, &(struct kv_push){.kind = KV_PUSH_INVALID_ALL});
-            forget_keys(node, (struct kv_tracker *)each);
+            invalidate_all(node, (struct kv_tracker *)each);
         }
     }
 }

@@ -20,7 +20,7 @@ enum kv_listening {
 
 /* Of a read or write of a listener with client tracking. The submitter's memory. */
 struct kv_op_tracking {
-    const struct kv_slice *keys; /* that it reads */
+    const struct kv_slice *keys; /* that it reads; NULL above KV_TRACKING_READ_KEYS_MAX */
     size_t n_keys;
     bool skips_own;   /* NOLOOP: the listener is not notified of this write */
     int64_t revision; /* the node's, when it took the op */

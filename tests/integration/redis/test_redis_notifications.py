@@ -314,6 +314,16 @@ def test_expiry_scripts_and_limits_invalidate(cluster, connect):
     assert reader.read() == invalid("many1")
 
 
+def test_a_read_of_too_many_keys_invalidates_all(cluster, connect):
+    writer = connect(cluster.leader())
+    reader = connect(cluster.followers()[0], "HELLO 3", "CLIENT TRACKING ON", "GET a")
+    assert reader.call("EXISTS", *(f"many{i}" for i in range(32769))) == b":0\r\n"
+    assert pushes_of(reader) == [b">2\r\n$10\r\ninvalidate\r\n_\r\n"]
+    say(reader, "GET b")
+    say(writer, "MSET a 1 b 1 many7 1")
+    assert pushes_of(reader) == [invalid("b")]
+
+
 def test_no_change_is_missed_while_the_leader_dies(cluster, connect):
     """Each reader caches what it has read, and reads again only after an invalidation. Its reads go
     to the leader with a write, or are long, so their answers race with the changes."""
