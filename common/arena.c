@@ -2,6 +2,8 @@
 
 #include "common/fiber.h"
 #include "common/inline.h"
+#include "common/limits.h"
+#include "common/memory/blocks.h"
 
 #include <protobuf-c/protobuf-c.h>
 #include <stdlib.h>
@@ -13,6 +15,7 @@ struct kv_arena_chunk {
     struct kv_arena_chunk *older;
     size_t size;
     void *adopted; /* freed with it */
+    size_t adopted_bytes;
     _Alignas(ALIGNMENT) uint8_t data[];
 };
 
@@ -26,9 +29,19 @@ void kv_arena_init_small(struct kv_arena *arena, size_t max_bytes, size_t chunk_
     *arena = (struct kv_arena){.max_bytes = max_bytes, .chunk_bytes = chunk_bytes};
 }
 
+static void free_adopted(struct kv_arena_chunk *chunk)
+{
+    if (chunk->adopted && chunk->adopted_bytes > KV_REQUEST_BYTES_MAX) {
+        kv_blocks_free_later(chunk->adopted);
+    } else {
+        free(chunk->adopted);
+    }
+    chunk->adopted = NULL;
+}
+
 static void free_chunk(struct kv_arena_chunk *chunk)
 {
-    free(chunk->adopted);
+    free_adopted(chunk);
     free(chunk);
 }
 
@@ -56,10 +69,7 @@ static KV_APART void keep_oldest_chunk(struct kv_arena *arena)
         free_chunk(first);
         first = older;
     }
-    if (first->adopted) {
-        free(first->adopted);
-        first->adopted = NULL;
-    }
+    free_adopted(first);
     arena->chunks = first;
     arena->next = first->data;
     arena->end = first->data + first->size;
@@ -145,6 +155,7 @@ int kv_arena_adopt(struct kv_arena *arena, void *memory, size_t size)
         return KV_NO_MEMORY;
     }
     arena->chunks->adopted = memory;
+    arena->chunks->adopted_bytes = size;
     arena->used_bytes += size;
     return 0;
 }
