@@ -317,7 +317,7 @@ static void needs_txn(struct walk *walk, const Kv__Request *request)
     for (size_t i = 0; i < txn->n_compares; i++) {
         need_range(walk, txn->compares[i]->range, READ);
     }
-    for (size_t i = 0; i < txn->n_then; i++) {
+    for (size_t i = 0; i < txn->n_then && walk->status == 0; i++) {
         walk_request(walk, txn->then[i]);
     }
     for (size_t i = 0; i < txn->n_otherwise; i++) {

@@ -265,6 +265,7 @@ static void write_page(struct kv_string_writer *writer, size_t offset, struct kv
     memcpy(page + at, bytes.data, bytes.size);
     after = without_last_zeros(page, kv_max_size(before.size, at + bytes.size));
     if (kv_slice_equal(before, after)) {
+        kv_fiber_step_by(bytes.size / KV_FIBER_STEP_BYTES);
         return;
     }
     if (after.size > 0) {

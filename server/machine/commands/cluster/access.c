@@ -324,7 +324,14 @@ static bool is_free(const struct kv_caller *caller)
     return caller->mode == KV__AUTH_MODE__AUTH_OFF || caller->is_root;
 }
 
-static int check_request(struct check *check, const Kv__Request *request)
+/* A command may pause in its check, as in its validation. */
+static int check_need_as_step(void *arg, const struct kv_need *need)
+{
+    kv_fiber_step();
+    return check_need(arg, need);
+}
+
+static int check_request(struct check *check, const Kv__Request *request, kv_need_fn fn)
 {
     const bool is_link = check->caller->identity == KV_IDENTITY_LINK;
     int status;
@@ -343,7 +350,7 @@ static int check_request(struct check *check, const Kv__Request *request)
         kv_command_needs_login(request)) {
         return refuse_stranger(check->caller, check->ret_error);
     }
-    status = kv_command_needs(request, check_need, check);
+    status = kv_command_needs(request, fn, check);
     return status < 0 ? status : 0;
 }
 
@@ -354,7 +361,7 @@ int kv_access_check(struct kv_machine *machine,
     struct check check = {
         machine, &machine->caller, request->command_case, machine->is_asked, ret_error};
 
-    return check_request(&check, request);
+    return check_request(&check, request, check_need_as_step);
 }
 
 int kv_access_check_lease(struct kv_machine *machine,
@@ -379,7 +386,7 @@ int kv_machine_check_request(struct kv_machine *machine,
     int status;
 
     kv_caller_open(machine, request->identity, &caller);
-    status = check_request(&check, request);
+    status = check_request(&check, request, check_need);
     kv_caller_close(&caller);
     return status;
 }
