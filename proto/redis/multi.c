@@ -17,6 +17,8 @@ enum {
     WATCHED_HEAD_BYTES = 12,
     /* Of a transaction that is rendered at once: each is held against all patterns. */
     QUICK_MESSAGES_MAX = 32,
+    /* Of a transaction that the core tries to read: the checks of a request have no pauses. */
+    QUICK_COMMANDS_MAX = 8 * KV_READ_ELEMENTS,
     /* Of a long word, between two places where its copy may pause. */
     COPY_STEP_BYTES = KV_MIB,
 };
@@ -467,7 +469,7 @@ static void end_parts(struct kv_redis_call *exec)
         n_messages += part->command && kv_redis_has_trait(part->command, KV_REDIS_PUBLISHES);
     }
     exec->is_long = exec->is_long || rest->answer_bytes > KV_NET_RENDER_BYTES ||
-                    n_messages > QUICK_MESSAGES_MAX;
+                    n_messages > QUICK_MESSAGES_MAX || exec->n_parts > QUICK_COMMANDS_MAX;
     if (refused && writes && exec->client->machine_version >= KV_SINCE_WHOLE_MULTI) {
         refuse_all(exec, refused);
     } else if (needs_store) {

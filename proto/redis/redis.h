@@ -287,6 +287,7 @@ struct kv_redis_call {
     bool only_tries; /* its Login checks a password, and the connection stays as it is */
     bool has_asked_for_place; /* of its cursor; it may be partial when that dialog has ended */
     uint8_t n_losses;         /* of the walk that it continues */
+    uint32_t read_bytes;      /* of the request of a large EXEC that only reads; else 0 */
     uint64_t user_id;
     /* Not NULL: a dialog. Its replies go to kv_redis_continue() and not to kv_redis_render(). */
     void (*step)(struct kv_redis_call *call, const Kv__Reply *reply);

@@ -4,6 +4,7 @@
 #include "common/inline.h"
 #include "common/memory/blocks.h"
 #include "proto/commands.h"
+#include "proto/pack.h"
 
 #include <stdlib.h>
 
@@ -45,6 +46,15 @@ static KV_INLINE void translate(struct kv_redis_call *call)
     }
 }
 
+static void prepare_request(struct kv_redis_call *call)
+{
+    if (kv_command_writes(call->request)) {
+        kv_redis_pack_command(call);
+    } else if (call->n_parts > 0) {
+        call->read_bytes = (uint32_t)kv_proto_size_in_steps(&call->request->base);
+    }
+}
+
 /* EXEC also returns between two of its commands. */
 static void translate_all(void *arg)
 {
@@ -54,9 +64,8 @@ static void translate_all(void *arg)
         pause_if_due(arg);
         translate(call);
     } while (call->is_partial);
-    if (call->request && !call->step && kv_command_writes(call->request) &&
-        !kv_fiber_is_abandoned()) {
-        kv_redis_pack_command(call);
+    if (call->request && !call->step && !kv_fiber_is_abandoned()) {
+        prepare_request(call);
     }
     /* Checking the request takes a turn of its own. */
     pause_if_due(arg);

@@ -23,17 +23,7 @@ struct kv_machine_reader {
     size_t string_offset;    /* of its next byte */
 };
 
-static bool can_all(Kv__Request *const *operations, size_t n)
-{
-    for (size_t i = 0; i < n; i++) {
-        if (!kv_machine_reader_can(operations[i])) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* Transactions are KV_TXN_DEPTH_MAX deep at most. */
+/* None of these may be an operation of a transaction. */
 bool kv_machine_reader_can(const Kv__Request *request)
 {
     switch (request->command_case) {
@@ -49,9 +39,6 @@ bool kv_machine_reader_can(const Kv__Request *request)
     case KV__REQUEST__COMMAND_MOVE_READ:
     case KV__REQUEST__COMMAND_REVISION_AT:
         return false;
-    case KV__REQUEST__COMMAND_TXN:
-        return can_all(request->txn->then, request->txn->n_then) &&
-               can_all(request->txn->otherwise, request->txn->n_otherwise);
     default:
         return true;
     }

@@ -8,7 +8,8 @@
 
 struct kv_machine_reader;
 
-/* Some reads look at what a reader does not have: leases, topics, users and quotas. */
+/* Some reads look at what a reader does not have: leases, topics, users and quotas. The request is
+ * valid. */
 bool kv_machine_reader_can(const Kv__Request *request);
 /* Core thread; takes constant time. The reader has the rights of the identity. KV_NO_MEMORY. */
 int kv_machine_reader_open(struct kv_machine *machine,

@@ -36,8 +36,8 @@ static size_t counted_bytes(const struct kv_pipeline_command *command)
     size_t bytes = 0;
 
     if (call->request->command_case == KV__REQUEST__COMMAND_TXN) {
-        return call->packed_command.size > 0 ? call->packed_command.size
-                                             : kv_proto_size(&call->request->base);
+        bytes = call->read_bytes > 0 ? call->read_bytes : call->packed_command.size;
+        return bytes > 0 ? bytes : kv_proto_size(&call->request->base);
     }
     for (uint32_t i = 0; i < call->n_words; i++) {
         bytes += call->words[i].size;

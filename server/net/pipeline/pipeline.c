@@ -183,8 +183,8 @@ KV_INLINE const struct kv_decoded_request *kv_pipeline_check(struct kv_conn *con
     pipeline->blocks = kv_command_waits(asked);
     kv_decoded_request_init(&pipeline->decoded, asked);
     if (asked->command_case == KV__REQUEST__COMMAND_TXN &&
-        asked->txn->n_then > CHECKED_OPERATIONS_MAX && kv_command_writes(asked)) {
-        pipeline->decoded.cls = KV_COMMAND_WRITE;
+        asked->txn->n_then > CHECKED_OPERATIONS_MAX) {
+        pipeline->decoded.cls = kv_command_classify(asked);
         asked->session = NULL;
         return &pipeline->decoded;
     }

@@ -1,6 +1,6 @@
 /* The answer of a long read, made on the read worker a *piece* at a time. The fiber of the read
  * pauses when its buffer holds a full piece. The core sends that piece, and lets the fiber go on
- * when the client has room (node_long_read.c). The view stays pinned until the last piece.
+ * when the client has room (long_read.c). The view stays pinned until the last piece.
  *
  * A collection is read in pages (pages.h). Its answer begins with the number of items, so a first
  * pass counts them. If the items fit one piece, that pass has made the answer as well.

@@ -40,7 +40,7 @@ struct kv_node_long_read {
     const struct kv_op *rendered; /* the same, if it has `render` */
     struct kv_machine *machine;   /* that the reader is of: another may be installed meanwhile */
     struct kv_machine_reader *reader;
-    uint8_t *request; /* packed */
+    uint8_t *request; /* packed; NULL: the read borrows that of `rendered` */
     size_t request_size;
     struct kv_buf reply;  /* packed or rendered */
     int code;             /* of it */
@@ -119,19 +119,23 @@ static void scan(struct kv_node_long_read *read)
 static void read_all(void *arg)
 {
     struct kv_node_long_read *read = arg;
+    const Kv__Request *request;
 
     if (is_scan(read->rendered)) {
         scan(read);
         return;
     }
     (void)kv_fiber_allow(KV_READ_SLICE_STEPS);
-    read->unpacked = kv__request__unpack(NULL, read->request_size, read->request);
+    if (!read->rendered) {
+        read->unpacked = kv__request__unpack(NULL, read->request_size, read->request);
+    }
+    request = read->rendered ? read->rendered->request : read->unpacked;
+    if (request && kv_node_pieces_read_pages(&read->pieces, request)) {
+        read->is_abandoned |= read->pieces.code != KV__CODE__OK && needs_grant(read);
+    } else if (request) {
+        kv_machine_reader_read(read->reader, request, on_reply, read);
+    }
     if (read->unpacked) {
-        if (kv_node_pieces_read_pages(&read->pieces, read->unpacked)) {
-            read->is_abandoned |= read->pieces.code != KV__CODE__OK && needs_grant(read);
-        } else {
-            kv_machine_reader_read(read->reader, read->unpacked, on_reply, read);
-        }
         kv__request__free_unpacked(read->unpacked, NULL);
         read->unpacked = NULL;
     }
@@ -434,6 +438,16 @@ static void plan_pieces(struct kv_node_long_read *read, struct kv_op *op)
     }
 }
 
+/* An op without `render` may end while the worker reads. False: no memory. */
+static bool copy_request(struct kv_node_long_read *read, const Kv__Request *request)
+{
+    read->request = malloc(kv_proto_size(&request->base));
+    if (read->request) {
+        read->request_size = kv_proto_pack(&request->base, read->request);
+    }
+    return read->request != NULL;
+}
+
 /* False: no memory. */
 static bool start(struct kv_node *node, struct kv_op *op)
 {
@@ -443,13 +457,12 @@ static bool start(struct kv_node *node, struct kv_op *op)
     if (!read) {
         return false;
     }
-    read->request = malloc(kv_proto_size(&op->request->base));
-    if (!read->request || kv_fiber_open(&fiber_ops, read, &read->fiber) != 0 ||
+    if ((!op->render && !copy_request(read, op->request)) ||
+        kv_fiber_open(&fiber_ops, read, &read->fiber) != 0 ||
         kv_node_reader_open(node, op, &read->reader) != 0) {
         free_read(read);
         return false;
     }
-    read->request_size = kv_proto_pack(&op->request->base, read->request);
     kv_machine_reader_set_time(read->reader, op->time_ms);
     if (op->render) {
         read->rendered = op;
@@ -571,7 +584,7 @@ void kv_node_read_long(struct kv_node *node, struct kv_op *op)
 {
     KV_REACHED("long-read");
     /* Its copy for the worker takes about as long as its decoding did. */
-    op->skips_turn = op->bytes.size > KV_MIB;
+    op->skips_turn = !op->render && op->bytes.size > KV_MIB;
     kv_node_move(node, op, KV_OP_LONG_READ);
 }
 
