@@ -143,7 +143,7 @@ struct kv_op {
     bool is_extended; /* its deadline has the time besides that it may wait */
     bool is_paced;    /* a range with so much credit that it waits for room, as subscriptions do */
     bool is_slow;     /* a long read that has needed more than KV_READ_SLICES_MAX */
-    bool skips_turn;  /* a long read that does not begin in the turn in which it came */
+    bool skips_turn;  /* a large request that does not begin in the turn in which it came */
     /* A large MULTI from another node: `request` has no operations. They are decoded when it runs.
      */
     bool is_packed;

@@ -502,6 +502,8 @@ static bool submit_remote(struct kv_node *node,
     remote->op.cls =
         remote->op.is_packed ? KV_COMMAND_WRITE : kv_command_classify(remote->op.request);
     remote->op.deadline_ns = kv_node_now_ns(node) + (uint64_t)deadline_ms * 1000000;
+    /* The decoding has taken about as long as the entry's compression will. */
+    remote->op.skips_turn = bytes.size > KV_MIB;
     batch->n_left++;
     kv_node_submit(node, &remote->op);
     if (own) {

@@ -588,11 +588,15 @@ void kv_node_queue_write(struct kv_node *node, struct kv_op *op);
 void kv_node_large_writes_follow(struct kv_node *node);
 /* Is an entry with writes of this list, KV_OP_LARGE or KV_OP_RENEWAL, not applied yet? */
 bool kv_node_has_proposed(const struct kv_node *node, enum kv_op_state from);
+/* Ends the ops that a proposal still has, and frees its slots. */
+void kv_node_drop_proposal(struct kv_node *node, struct kv_proposal *proposal);
+void kv_node_truncated(void *arg, uint64_t first_index);
+
+/* node_apply.c */
 bool kv_node_apply(
     void *arg, uint64_t index, uint64_t term, enum kv_entry_type type, struct kv_slice data);
 /* Applies node->slice, on the fiber. */
 void kv_node_apply_slice(void *arg);
-void kv_node_truncated(void *arg, uint64_t first_index);
 /* The machine's function for what waited. */
 void kv_node_woken(void *arg, void *tag, Kv__Reply *reply);
 /* Another state takes this one's place: whoever waits here asks again. */
@@ -689,7 +693,7 @@ void kv_node_serve_streams(struct kv_node *node);
  * the answer that it has so far. */
 bool kv_node_count_again(struct kv_node *node, struct kv_op *op, int code);
 
-/* node_long_read.c */
+/* reads/long_read.c */
 /* Reads on the core. False: that would take long, and fn was not called. */
 bool kv_node_read_short(struct kv_node *node, struct kv_op *op, kv_machine_reply_fn fn, void *arg)
     KV_MUST_CHECK;
