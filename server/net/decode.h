@@ -25,6 +25,7 @@ struct kv_decoded_request {
     uint64_t limit_value;
     uint64_t retry_after_ms; /* as in Hint */
     bool has_permits;        /* by kv_usage_take_permits() */
+    bool has_long_tally;     /* that of its connection is of this request */
 };
 
 /* Leaves the long text of the error uncleared: this runs for each request. */
@@ -40,7 +41,7 @@ static inline void kv_decoded_request_init(struct kv_decoded_request *decoded,
     decoded->error.message[0] = '\0';
     decoded->limit = "";
     decoded->limit_value = decoded->retry_after_ms = 0;
-    decoded->has_permits = false;
+    decoded->has_permits = decoded->has_long_tally = false;
 }
 
 /* A request frame's body. 0: *ret_request is filled. Otherwise the connection must end with this:

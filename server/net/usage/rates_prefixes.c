@@ -220,18 +220,13 @@ static void count_request(struct walk *walk, const Kv__Request *request)
     }
 }
 
-void kv_prefixes_tally(const struct kv_directory *directory,
-                       const struct kv_directory_user *user,
-                       const Kv__Request *request,
-                       struct kv_prefix_tally *tally)
+static void keep_reached(const struct kv_directory *directory,
+                         const struct kv_directory_user *user,
+                         struct kv_prefix_tally *tally)
 {
-    struct walk walk = {.directory = directory, .tally = tally, .first_mark = tally->mark + 1};
-    const struct kv_prefix_set *reach;
+    const struct kv_prefix_set *reach = tally->n > 0 ? reach_of(directory, user) : NULL;
     size_t kept = 0;
 
-    tally->n = 0;
-    count_request(&walk, request);
-    reach = tally->n > 0 ? reach_of(directory, user) : NULL;
     for (size_t i = 0; i < tally->n; i++) {
         const uint16_t place = tally->places[i];
 
@@ -242,6 +237,46 @@ void kv_prefixes_tally(const struct kv_directory *directory,
         }
     }
     tally->n = kept;
+}
+
+void kv_prefixes_tally(const struct kv_directory *directory,
+                       const struct kv_directory_user *user,
+                       const Kv__Request *request,
+                       struct kv_prefix_tally *tally)
+{
+    struct walk walk = {.directory = directory, .tally = tally, .first_mark = tally->mark + 1};
+
+    tally->n = 0;
+    count_request(&walk, request);
+    keep_reached(directory, user, tally);
+}
+
+bool kv_prefixes_tally_step(const struct kv_directory *directory,
+                            const struct kv_directory_user *user,
+                            const Kv__Request *request,
+                            struct kv_long_tally *tally)
+{
+    struct walk walk = {.directory = directory, .tally = &tally->prefixes, .first_mark = 1};
+    Kv__Txn part = *request->txn;
+    Kv__Request step = *request;
+    const size_t n_left = part.n_then - tally->n_done;
+    const bool is_last = n_left <= KV_TALLY_STEP_OPERATIONS;
+
+    if (n_left == 0) {
+        return true;
+    }
+    step.txn = &part;
+    part.n_compares = tally->n_done == 0 ? part.n_compares : 0;
+    part.then += tally->n_done;
+    part.n_then = is_last ? n_left : KV_TALLY_STEP_OPERATIONS;
+    part.n_otherwise = is_last ? part.n_otherwise : 0;
+    count_request(&walk, &step);
+    tally->n_done += part.n_then;
+    tally->operations += kv_rates_operations(&step);
+    if (is_last) {
+        keep_reached(directory, user, &tally->prefixes);
+    }
+    return is_last;
 }
 
 uint64_t kv_rates_operations(const Kv__Request *request)

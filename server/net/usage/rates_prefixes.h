@@ -35,6 +35,24 @@ void kv_prefixes_tally(const struct kv_directory *directory,
                        const Kv__Request *request,
                        struct kv_prefix_tally *tally);
 
+/* A few milliseconds. */
+enum { KV_TALLY_STEP_OPERATIONS = 65536 };
+
+/* Of a transaction with more operations than a step has; zero-initialise. */
+struct kv_long_tally {
+    uint64_t directory_number; /* for the caller */
+    size_t n_done;             /* of `then` */
+    uint64_t operations;       /* as of kv_rates_operations() */
+    struct kv_prefix_tally prefixes;
+};
+
+/* Adds the next operations to the tally. Returns whether it is complete. All steps get the same
+ * directory, user and request. */
+bool kv_prefixes_tally_step(const struct kv_directory *directory,
+                            const struct kv_directory_user *user,
+                            const Kv__Request *request,
+                            struct kv_long_tally *tally);
+
 /* Returns the operations of both branches at all depths, and at least 1. */
 uint64_t kv_rates_operations(const Kv__Request *request);
 

@@ -39,7 +39,8 @@ struct kv_conn_usage {
     /* While the connection waits for permits, it is not read. */
     struct kv_dlist *queue; /* NULL: it does not wait */
     struct kv_dlink link;
-    bool is_starved; /* it has waited, and has had no permit since */
+    struct kv_long_tally *long_tally; /* owned; of a long transaction that waits */
+    bool is_starved;                  /* it has waited, and has had no permit since */
 };
 
 enum kv_login_result { KV_LOGIN_OK, KV_LOGIN_WRONG, KV_LOGIN_FAILED, KV_LOGIN_RESULTS };

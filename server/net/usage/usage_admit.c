@@ -1,15 +1,20 @@
 /* Admission by rates, by a user's share of the waiting requests, and by the number of watches. */
+#include "common/inline.h"
 #include "common/math/min_max.h"
 #include "server/machine/commands/command.h"
 #include "server/net/net_internal.h"
 #include "server/net/usage/work.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 /* A user has half of what may wait on a node. The last eighth of that is for renewals. */
 #define SHARE_OF(all, is_free) ((is_free) ? (all) / 2 : (all) / 16 * 7)
 
-_Static_assert(SHARE_OF(KV_NODE_REQUEST_BYTES_MAX, false) > 2 * KV_REQUEST_BYTES_MAX,
+/* A larger request is staged or compressed, and waits with fewer bytes. */
+#define RESERVED_BYTES_MAX (2 * KV_REQUEST_BYTES_MAX)
+
+_Static_assert(SHARE_OF(KV_NODE_REQUEST_BYTES_MAX, false) > RESERVED_BYTES_MAX,
                "the largest request fits the share");
 
 /* Why a request has to wait. */
@@ -227,11 +232,12 @@ judge(struct kv_conn *conn, const struct kv_decoded_request *decoded, size_t byt
 {
     struct kv_net_thread *thread = conn->thread;
     const struct kv_conn_login *login = kv_login_of(conn);
+    const struct kv_long_tally *known = decoded->has_long_tally ? conn->usage.long_tally : NULL;
     const struct asking asking = {conn,
                                   decoded,
                                   login->user,
                                   kv_usage_lane_of(conn),
-                                  kv_rates_operations(decoded->request),
+                                  known ? known->operations : kv_rates_operations(decoded->request),
                                   bytes};
     struct verdict verdict = {.cause = ADMITTED};
     size_t slowest = 0;
@@ -247,7 +253,11 @@ judge(struct kv_conn *conn, const struct kv_decoded_request *decoded, size_t byt
     }
     if (asking.user && decoded->cls != KV_COMMAND_SUBSCRIBE &&
         (!reserve(&asking, KV_HOLDS_REQUESTS, 1, KV_NODE_REQUESTS_MAX, &verdict) ||
-         !reserve(&asking, KV_HOLDS_BYTES, bytes, KV_NODE_REQUEST_BYTES_MAX, &verdict))) {
+         !reserve(&asking,
+                  KV_HOLDS_BYTES,
+                  kv_min_u64(bytes, RESERVED_BYTES_MAX),
+                  KV_NODE_REQUEST_BYTES_MAX,
+                  &verdict))) {
         return verdict;
     }
     if (asking.user && asking.user->work_per_s != 0 && !may_owe &&
@@ -257,7 +267,9 @@ judge(struct kv_conn *conn, const struct kv_decoded_request *decoded, size_t byt
                                 .limit = kv_usage_unmeasured_max(asking.user)};
     }
     thread->usage.tally.n = 0;
-    if (thread->login.directory->n_quotas > 0) {
+    if (known) {
+        thread->usage.tally = known->prefixes;
+    } else if (thread->login.directory->n_quotas > 0) {
         kv_prefixes_tally(
             thread->login.directory, asking.user, decoded->request, &thread->usage.tally);
     }
@@ -343,25 +355,58 @@ static void on_timer(uv_timer_t *timer)
     kv_wakeup_send(&thread->wake);
 }
 
-static void wait_for_permits(struct kv_conn *conn, const struct verdict *verdict)
+static void try_again(struct kv_conn *conn, uint64_t wait_ms)
 {
     struct kv_thread_usage *usage = &conn->thread->usage;
     struct kv_dlist *queue = conn->usage.is_starved ? &usage->starved : &usage->served;
-    uint64_t ms = verdict->wait_ms > KV_RATE_RETRY_MS_MIN ? verdict->wait_ms : KV_RATE_RETRY_MS_MIN;
+    const uint64_t ms = kv_min_u64(kv_max_u64(wait_ms, KV_RATE_RETRY_MS_MIN), KV_RATE_RETRY_MS_MAX);
 
-    ms = ms < KV_RATE_RETRY_MS_MAX ? ms : KV_RATE_RETRY_MS_MAX;
+    if (conn->usage.queue || conn->closing) {
+        return;
+    }
+    conn->usage.queue = queue;
+    kv_dlist_append(queue, &conn->usage.link);
+    if (!uv_is_active((uv_handle_t *)&usage->timer) || uv_timer_get_due_in(&usage->timer) > ms) {
+        uv_timer_start(&usage->timer, on_timer, ms, 0);
+    }
+}
+
+static void wait_for_permits(struct kv_conn *conn, const struct verdict *verdict)
+{
     if (conn->usage.queue || conn->closing) {
         return;
     }
     if (!conn->usage.is_starved) {
         count_limited(conn, verdict);
     }
+    try_again(conn, verdict->wait_ms);
     conn->usage.is_starved = true;
-    conn->usage.queue = queue;
-    kv_dlist_append(queue, &conn->usage.link);
-    if (!uv_is_active((uv_handle_t *)&usage->timer) || uv_timer_get_due_in(&usage->timer) > ms) {
-        uv_timer_start(&usage->timer, on_timer, ms, 0);
+}
+
+static bool is_long(const Kv__Request *request)
+{
+    return request->command_case == KV__REQUEST__COMMAND_TXN &&
+           request->txn->n_then > KV_TALLY_STEP_OPERATIONS;
+}
+
+/* Counts a step of a long transaction. Tells whether judge() may follow. Without memory it does,
+ * and counts all at once. */
+static KV_APART bool tally_step(struct kv_conn *conn, struct kv_decoded_request *decoded)
+{
+    const struct kv_directory_user *user = kv_login_of(conn)->user;
+    const struct kv_directory *directory = conn->thread->login.directory;
+    struct kv_long_tally **tally = &conn->usage.long_tally;
+
+    if (!decoded->has_long_tally || (*tally)->directory_number != directory->number) {
+        free(*tally);
+        *tally = directory->n_quotas > 0 ? calloc(1, sizeof **tally) : NULL;
+        decoded->has_long_tally = *tally != NULL;
     }
+    if (!*tally) {
+        return true;
+    }
+    (*tally)->directory_number = directory->number;
+    return kv_prefixes_tally_step(directory, user, decoded->request, *tally);
 }
 
 bool kv_usage_take_permits(struct kv_conn *conn, struct kv_decoded_request *decoded, size_t bytes)
@@ -371,6 +416,10 @@ bool kv_usage_take_permits(struct kv_conn *conn, struct kv_decoded_request *deco
     if (decoded->has_permits) {
         return true;
     }
+    if (is_long(decoded->request) && !tally_step(conn, decoded)) {
+        try_again(conn, 0);
+        return false;
+    }
     verdict = admit_quickly(conn, decoded, bytes) ? (struct verdict){.cause = ADMITTED}
                                                   : judge(conn, decoded, bytes, false);
     decoded->has_permits = verdict.cause == ADMITTED;
@@ -378,6 +427,11 @@ bool kv_usage_take_permits(struct kv_conn *conn, struct kv_decoded_request *deco
         conn->usage.is_starved = false;
     } else {
         wait_for_permits(conn, &verdict);
+    }
+    if (decoded->has_permits && decoded->has_long_tally) {
+        free(conn->usage.long_tally);
+        conn->usage.long_tally = NULL;
+        decoded->has_long_tally = false;
     }
     return decoded->has_permits;
 }

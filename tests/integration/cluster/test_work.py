@@ -582,6 +582,42 @@ def test_the_largest_entries_on_three_nodes(tmp_path: os.PathLike[str], kind: st
         check_values()
 
 
+@pytest.mark.skipif(bool(ended.SANITIZE), reason="a sanitizer takes minutes and gigabytes")
+def test_the_longest_requests_of_redis(tmp_path: os.PathLike[str]) -> None:
+    n = 990_000 if LONG else 250_000
+    reads = encode("multi") + b"".join(encode("get", i) for i in range(n)) + encode("exec")
+    tracks = encode("hello", 3) + encode("client", "tracking", "on")
+    cases = {
+        "SETs": encode("multi") + b"".join(encode("set", i, 1) for i in range(n)) + encode("exec"),
+        "GETs": reads,
+        "tracked GETs": tracks + reads,
+        "a tracked MGET": tracks + encode("mget", *range(n)),
+        # It exceeds the bytes with which a user may wait.
+        "a long SET": encode("set", "long", bytes((512 if LONG else 128) << 20)),
+    }
+
+    def send(sent: bytes) -> None:
+        assert b"\n-" not in exchange(rig.port, encode("auth", "u", "p") + sent + encode("quit"))
+
+    def errors() -> bytes:
+        return rig.redis.call("info", "errorstats")
+
+    options = ("--net-threads=0", WITH_REDIS, "--memory-limit=6GiB")
+    with Cluster(tmp_path, nodes=1, options=options) as cluster:
+        rig = Rig(cluster.leader())
+        with rig.redis:
+            # Rights and rates each take a walk through the request.
+            assert cluster.kvctl("auth", "trial").returncode == 0
+            rig.do(encode("acl", "setuser", "u", "on", ">p", "~*", "+@all"))
+            assert cluster.kvctl("quota", "set", "1", "--requests-per-s=10000000").returncode == 0
+            before = errors()
+            rig.longest_turn_s()
+            for name, sent in cases.items():
+                rig.measure(name, functools.partial(send, sent), lambda: False)
+            assert errors() == before
+            rig.judge()
+
+
 @pytest.mark.parametrize("listen", [("subscribe", "news"), ("monitor",)], ids=lambda w: w[0])
 def test_copies_for_many_listeners(rig: Rig, listen: tuple[str, ...]) -> None:
     message = b"m" * (1 << 20)

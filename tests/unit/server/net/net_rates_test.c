@@ -313,6 +313,37 @@ static void draw_request(struct drawn *drawn)
     drawn->request.txn = &drawn->txn;
 }
 
+static void test_a_tally_in_steps_equals_a_whole_one(void **state)
+{
+    enum { N = 2 * KV_TALLY_STEP_OPERATIONS + 1 };
+    static Kv__Request *operations[N];
+    static struct kv_prefix_tally whole;
+    static struct kv_long_tally steps;
+    struct kv_directory_quota quotas[N_KEYS];
+    struct kv_directory directory = {.quotas = quotas};
+    struct drawn drawn;
+
+    (void)state;
+    assert_int_equal(add_keys(0), N_KEYS);
+    rnd_seed(1);
+    draw_quotas(&directory);
+    draw_request(&drawn);
+    for (size_t i = 0; i < N; i++) {
+        operations[i] = drawn.operation_list[i % OPERATIONS];
+    }
+    drawn.txn.then = operations;
+    drawn.txn.n_then = N;
+    kv_prefixes_tally(&directory, NULL, &drawn.request, &whole);
+    for (int step = 1; step <= 4; step++) {
+        assert_int_equal(kv_prefixes_tally_step(&directory, NULL, &drawn.request, &steps),
+                         step >= 3);
+    }
+    assert_int_equal(steps.operations, kv_rates_operations(&drawn.request));
+    assert_true(whole.n > 0);
+    assert_int_equal(steps.prefixes.n, whole.n);
+    assert_memory_equal(steps.prefixes.operations, whole.operations, sizeof whole.operations);
+}
+
 static void test_an_operation_counts_once_for_each_prefix_that_it_overlaps(void **state)
 {
     const struct kv_test_seeds seeds = kv_test_seeds(500);
@@ -355,6 +386,7 @@ int main(void)
         cmocka_unit_test(test_threads_share_a_bucket),
         cmocka_unit_test(test_lanes_share_a_limit),
         cmocka_unit_test(test_an_operation_counts_once_for_each_prefix_that_it_overlaps),
+        cmocka_unit_test(test_a_tally_in_steps_equals_a_whole_one),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
