@@ -107,7 +107,7 @@ __attribute__((noinline)) static void *alloc_in_new_chunk(struct kv_arena *arena
     if (chunk_size > arena->max_bytes - arena->used_bytes) {
         chunk_size = size;
     }
-    if (chunk_size > arena->max_bytes - arena->used_bytes) {
+    if (size > arena->max_bytes || chunk_size > arena->max_bytes - arena->used_bytes) {
         return NULL;
     }
     chunk = malloc(sizeof *chunk + chunk_size);
@@ -128,11 +128,12 @@ KV_INLINE void *kv_arena_alloc(struct kv_arena *arena, size_t size)
 {
     uint8_t *memory = arena->next;
 
-    if (size > arena->max_bytes) {
+    /* For a constant size, only one comparison remains. A new chunk checks the arena's limit. */
+    if (size > SIZE_MAX - ALIGNMENT) {
         return NULL;
     }
     size = (size + ALIGNMENT - 1) & ~(size_t)(ALIGNMENT - 1);
-    if (!memory || (size_t)(arena->end - memory) < size) {
+    if ((uintptr_t)arena->end - (uintptr_t)memory < size || (size == 0 && !memory)) {
         return alloc_in_new_chunk(arena, size);
     }
     arena->next = memory + size;

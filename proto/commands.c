@@ -217,6 +217,10 @@ KV_INLINE struct kv_command_wait kv_command_wait(const Kv__Request *request)
 
 KV_INLINE uint64_t *kv_command_block_ms(const Kv__Request *request)
 {
+    /* Each request asks this eight times, and the most frequent commands have lower tags. */
+    if (request->command_case < KV__REQUEST__COMMAND_LIST_POP) {
+        return NULL;
+    }
     switch (request->command_case) {
     case KV__REQUEST__COMMAND_LIST_POP:
         return &request->list_pop->block_ms;

@@ -88,8 +88,11 @@ static bool is_large(struct kv_redis_call *call)
     if (kv_redis_has_trait(call->command, KV_REDIS_RUNS_QUEUE)) {
         return call->client->queued.size > QUICK_BYTES_MAX;
     }
-    for (uint32_t i = 1; i < call->n_words; i++) {
-        bytes += call->words[i].size;
+    /* The input, where it is known, is longer than its words. */
+    if (call->input.size == 0 || call->input.size > QUICK_BYTES_MAX) {
+        for (uint32_t i = 1; i < call->n_words; i++) {
+            bytes += call->words[i].size;
+        }
     }
     if (bytes <= QUICK_BYTES_MAX) {
         return call->n_words > QUICK_WORDS_MAX;
