@@ -227,6 +227,8 @@ static KV_INLINE int run(struct resp_conn *resp,
 {
     struct kv_buf *to = kv_pipeline_begin_answer(&resp->conn);
     const size_t before = to->size;
+    /* The input of a paused command is consumed, so `rest` is empty. */
+    const bool has_more_input = resp->paused.call && resp->conn.in_start < resp->conn.in.size;
     struct kv_redis_out out = {.to = to};
     struct kv_redis_call *call = translate(resp, &batch, words, &out);
 
@@ -272,7 +274,7 @@ static KV_INLINE int run(struct resp_conn *resp,
     if (to->size > before) {
         kv_redis_tally_add(resp->tally, call, kv_slice_of(to->data + before, to->size - before), 0);
     }
-    if (rest->size > 0) {
+    if (rest->size > 0 || has_more_input) {
         kv_resp_spare(resp, call);
     }
     kv_resp_conclude(resp, call, words);
@@ -391,9 +393,10 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
     kv_resp_note_usage(resp);
     kv_resp_find_user(resp);
     status = go_on(resp);
-    if (in.size == 0 && resp->spared.n > 0 && !kv_pipeline_has_queued(conn) && !resp->paused.call &&
-        !resp->client.in_multi) {
+    if (in.size == 0 && (resp->spared.n > 0 || resp->lacks_watch) &&
+        !kv_pipeline_has_queued(conn) && !resp->paused.call && !resp->client.in_multi) {
         resp->spared.n = 0;
+        resp->lacks_watch = false;
     }
     if (status == 0 && may_take(resp) && !conn->yields && !resp->dialog.call &&
         !(resp->client.users.are_loading && in.size > 0 && kv_pipeline_waits_for_users(conn))) {

@@ -236,7 +236,7 @@ static KV_APART bool waits_for_any(struct kv_conn *conn, const struct kv_pipelin
     struct resp_conn *resp = (struct resp_conn *)conn;
     const struct kv_redis_call *call = command->request.owner;
 
-    if (resp->spared.n > 0) {
+    if (resp->spared.n > 0 || resp->lacks_watch) {
         kv_resp_check_spared(resp, call);
     }
     return (resp->pipeline.decoded.cls == KV_COMMAND_WRITE &&

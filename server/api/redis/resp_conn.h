@@ -130,6 +130,7 @@ struct resp_conn {
     /* Of the pop that waits: the directory by which the user may do it; 0: by none. */
     uint64_t pop_permitted_by;
     bool is_pop_revoked;
+    bool lacks_watch; /* a WATCH has met a limit; it ends as `spared` does */
     struct resp_spared spared;
     struct resp_spared fetched; /* by the writes that have gone, and have no answer yet */
 };

@@ -9,7 +9,10 @@
  *
  * A write waits for the reads before it, but not for the writes. Some writes *fetch* a key: they
  * return or copy its data, as LPOP and COPY do. A write that discards data of such a key waits for
- * them too, and the key is spared if they meet a limit. */
+ * them too, and the key is spared if they meet a limit.
+ *
+ * After a WATCH that meets a limit, a pipelined EXEC would write without its guard. It is refused
+ * in the same way. */
 #include "common/crc32c.h"
 #include "common/inline.h"
 #include "common/json/path.h"
@@ -104,6 +107,10 @@ void kv_resp_spare(struct resp_conn *resp, const struct kv_redis_call *call)
     if (!call->meets_limit && !call->part_meets_limit) {
         return;
     }
+    if (call->has_run && call->command->translate == kv_redis_translate_watch) {
+        resp->lacks_watch = true;
+        return;
+    }
     add_keys(&resp->spared, call);
     /* The last part is NULL if its translation has lacked memory. */
     for (uint32_t i = 0; i < call->n_parts && call->parts[i]; i++) {
@@ -132,9 +139,16 @@ void kv_resp_check_spared(struct resp_conn *resp, const struct kv_redis_call *ca
 {
     struct kv_decoded_request *verdict = &resp->pipeline.decoded;
     /* The commands of a refused group go one by one. */
-    bool is_refused = call->group || removes(&resp->spared, call);
+    bool is_refused = resp->spared.n > 0 && (call->group || removes(&resp->spared, call));
 
-    for (uint32_t i = 0; i < call->n_parts && !is_refused; i++) {
+    if (resp->lacks_watch && call->n_parts > 0 && verdict->cls == KV_COMMAND_WRITE) {
+        verdict->status = kv_error_set(&verdict->error,
+                                       KV_TOO_LARGE,
+                                       "the transaction was not done: its WATCH has met a limit; "
+                                       "watch fewer keys");
+        return;
+    }
+    for (uint32_t i = 0; i < call->n_parts && resp->spared.n > 0 && !is_refused; i++) {
         is_refused = removes(&resp->spared, call->parts[i]);
     }
     if (is_refused && verdict->cls == KV_COMMAND_WRITE) {

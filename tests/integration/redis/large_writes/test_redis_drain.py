@@ -88,6 +88,16 @@ def test_a_pipeline_keeps_the_source_of_a_refused_copy(cluster, client, copy):
     assert answers[2] == b":2000\r\n"
 
 
+def test_a_refused_watch_ends_the_transaction_of_its_pipeline(client):
+    watch = ("WATCH", *(b"%04000d" % i for i in range(2200)))
+    transaction = [("MULTI",), ("RPUSH", "guarded", 1), ("EXEC",)]
+    client.call("DEL", "guarded")
+    answers = ask(client, [watch, *transaction])
+    assert answers[0].startswith(b"-ERR") and b"its WATCH has met a limit" in answers[-1]
+    assert client.call(*watch).startswith(b"-ERR")
+    assert ask(client, transaction)[-1] == b"*1\r\n:1\r\n"
+
+
 def test_a_long_pop_is_answered_before_its_key_is_deleted(client):
     fill(client, "list", 17_001)
     popped, deleted = ask(client, [("LPOP", "c", 17_000), ("DEL", "c")])
