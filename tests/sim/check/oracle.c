@@ -363,6 +363,20 @@ static void on_own(void *arg, Kv__Reply *reply)
     access_written(arg, reply);
 }
 
+/* The first step of a staged write may evict, in a revision that no client has asked for. */
+static void run_own(struct oracle *oracle, const Kv__Request *request)
+{
+    const uint64_t evictions = oracle->machine->store.cache.evictions;
+
+    access_write(oracle->history->access, request, NULL);
+    kv_machine_execute(oracle->machine, request, on_own, oracle->history->access);
+    if (oracle->truth && request->command_case == KV__REQUEST__COMMAND_STAGE &&
+        oracle->machine->store.cache.evictions > evictions) {
+        look(oracle);
+        truth_check_eviction(oracle->truth, oracle->machine, oracle->checkers);
+    }
+}
+
 /* request: what the client has sent. It differs from `logged` if the write was staged. */
 static void
 run_decoded(struct oracle *oracle, const Kv__Request *logged, const Kv__Request *request)
@@ -379,8 +393,7 @@ run_decoded(struct oracle *oracle, const Kv__Request *logged, const Kv__Request 
     expire_named(oracle, request);
     call = history_find(oracle->history, request->id);
     if (history_is_of_leader(request)) {
-        access_write(access, request, NULL);
-        kv_machine_execute(oracle->machine, request, on_own, access);
+        run_own(oracle, request);
     } else if (!call) {
         checkers_fail(oracle->checkers,
                       "entry %" PRIu64 " holds a request that nobody sent (id %" PRIx64 ")",
