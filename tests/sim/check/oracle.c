@@ -10,6 +10,7 @@
 #include "raft/replica.h"
 #include "server/machine/commands/cluster/stage.h"
 #include "server/machine/commands/noop.h"
+#include "server/machine/reader.h"
 #include "server/machine/state/internal.h"
 #include "tests/sim/check/access.h"
 #include "tests/sim/check/checkers.h"
@@ -545,6 +546,20 @@ read_whole(struct kv_machine *machine, const Kv__Request *request, struct expect
     machine->settings.work_elements = limit;
 }
 
+/* The read worker cannot search the events for a past version, so it may count more work. */
+static void read_as_worker(struct kv_machine *machine,
+                           const Kv__Request *request,
+                           int64_t time_ms,
+                           struct expected *expected)
+{
+    struct kv_machine_reader *reader;
+
+    KV_ASSERT(kv_machine_reader_open(machine, request->identity, &reader) == 0);
+    kv_machine_reader_set_time(reader, time_ms);
+    kv_machine_reader_read(reader, request, on_read, expected);
+    kv_machine_reader_close(machine, reader);
+}
+
 /* Has the request a part that works only from a later version on? */
 static bool is_gated(const struct oracle *oracle, const struct history_call *call)
 {
@@ -598,6 +613,9 @@ static bool is_explained(struct oracle *oracle, struct history_call *call)
         kv_machine_set_read_time(oracle->machine, time_ms);
         read_whole(oracle->machine, request, &expected);
         kv_machine_set_read_time(oracle->machine, 0);
+        if (!expected.is_same && call->status == KV_TOO_LARGE && kv_machine_reader_can(request)) {
+            read_as_worker(oracle->machine, request, time_ms, &expected);
+        }
         result = expected.is_same && !has_read_due_key(oracle, request, time_ms);
     }
     kv__request__free_unpacked(request, NULL);
