@@ -15,6 +15,8 @@ enum {
     HELLOS_DENSE = 4, /* failures after which a founding goes on as often as before */
 };
 
+enum { HEALED_SPIKE_MS_MAX = 200 };
+
 static uint64_t delay_ns(struct sim *sim)
 {
     const struct sim_profile *profile = &sim->profile;
@@ -22,7 +24,10 @@ static uint64_t delay_ns(struct sim *sim)
                           sim_random(sim, SIM_RANDOM_NET, profile->delay_spread_us + 1));
 
     if (sim_chance(sim, SIM_RANDOM_NET, profile->spike_permille)) {
-        ns += SIM_MS * sim_random(sim, SIM_RANDOM_NET, profile->spike_max_ms);
+        const uint64_t ms = sim_random(sim, SIM_RANDOM_NET, profile->spike_max_ms);
+
+        /* Raft promises progress only while messages take less than the election timeout. */
+        ns += SIM_MS * (sim->has_healed && ms > HEALED_SPIKE_MS_MAX ? HEALED_SPIKE_MS_MAX : ms);
     }
     return ns;
 }
