@@ -3,6 +3,7 @@
 #include "server/machine/commands/cluster/stage.h"
 
 #include "common/assert.h"
+#include "common/math/min_max.h"
 #include "common/reached.h"
 #include "proto/unpack.h"
 
@@ -39,10 +40,23 @@ int kv_validate_stage(const Kv__Request *request,
 
 /* ---------------------------------------------------------------- the steps before RUN */
 
-/* The quota of a cache evicts when the write runs, so its present keys leave the room. */
+/* Returns what the write may take out of its quotas: the key with which all its keys begin. */
+static uint64_t replaced_bytes(struct kv_store *store, struct kv_slice prefix)
+{
+    const size_t mark = kv_copies_mark(&store->copies);
+    const struct kv_record *record = prefix.size > 0 ? kv_store_peek(store, prefix) : NULL;
+    const uint64_t bytes = record ? kv_record_quota_bytes(record) : 0;
+
+    kv_copies_rewind(&store->copies, mark);
+    return bytes;
+}
+
+/* RUN checks the exact amounts. The quota of a cache evicts then, so its present keys leave the
+ * room. */
 static int check_quota(const struct kv_machine *machine,
-                       const struct kv_quota *quota,
+                       struct kv_quota *quota,
                        uint64_t size,
+                       uint64_t replaced,
                        struct kv_refusal *refusal)
 {
     const struct kv_slice prefix = kv_quota_prefix(quota);
@@ -50,23 +64,29 @@ static int check_quota(const struct kv_machine *machine,
     const bool evicts = cache.size > 0 &&
                         (kv_slice_has_prefix(prefix, cache) || kv_slice_has_prefix(cache, prefix));
     const uint64_t limit = quota->limit[KV_QUOTA_BYTES];
-    const uint64_t bytes = (evicts ? 0 : quota->used[KV_QUOTA_BYTES]) +
-                           kv_stagings_bytes_under(&machine->stagings, prefix) + size;
+    const uint64_t used = evicts ? 0 : quota->used[KV_QUOTA_BYTES];
+    const uint64_t own = used - kv_min_u64(used, replaced) + size;
+    const uint64_t others = kv_stagings_bytes_under(&machine->stagings, prefix);
     char name[KV_QUOTED_NAME_BYTES];
 
-    if (limit == 0 || bytes <= limit) {
+    /* A write that shrinks the amount also passes a quota that is exceeded. */
+    if (limit == 0 || own + others <= kv_max_u64(limit, used)) {
         return 0;
     }
+    quota->refused++;
     refusal->hint.limit = (char *)(uintptr_t) "quota-bytes";
     refusal->hint.limit_value = limit;
     kv_quote_name(prefix, name, sizeof name);
-    return kv_error_set(&refusal->error,
-                        KV_QUOTA,
-                        "%s may have %" PRIu64 " bytes and would have %" PRIu64
-                        " while the write arrives: delete some, or raise it (kvctl quota set)",
-                        name,
-                        limit,
-                        bytes);
+    return kv_error_set(
+        &refusal->error,
+        KV_QUOTA,
+        "%s may have %" PRIu64 " bytes and would have %" PRIu64 " %s",
+        name,
+        limit,
+        own + others,
+        own <= kv_max_u64(limit, used)
+            ? "with other large writes in progress: try again later"
+            : "while the write arrives: delete some, or raise it (kvctl quota set)");
 }
 
 static int check_room(struct kv_machine *machine,
@@ -75,6 +95,7 @@ static int check_room(struct kv_machine *machine,
                       struct kv_refusal *refusal)
 {
     const struct kv_quotas *quotas = &machine->store.quotas;
+    const uint64_t replaced = replaced_bytes(&machine->store, prefix);
 
     if (machine->stagings.n == KV_STAGINGS_MAX) {
         return kv_error_set(&refusal->error,
@@ -84,7 +105,7 @@ static int check_room(struct kv_machine *machine,
     }
     for (size_t i = 0; i < quotas->n; i++) {
         if (kv_slice_has_prefix(prefix, kv_quota_prefix(quotas->sorted[i])) &&
-            check_quota(machine, quotas->sorted[i], size, refusal) != 0) {
+            check_quota(machine, quotas->sorted[i], size, replaced, refusal) != 0) {
             return KV_QUOTA;
         }
     }

@@ -166,6 +166,22 @@ static void stagings_count_against_the_data_limit_and_quotas(void **state)
         &rig, call_put_bytes(&arena, "other", value, 2 * KV_MIB), KV__CODE__NO_SPACE);
 }
 
+static void a_quota_does_not_count_the_key_that_a_staging_replaces(void **state)
+{
+    const struct kv_quotas *quotas = &rig.machine->store.quotas;
+
+    (void)state;
+    machine_rig_set(&rig, "value-limit", KV_VALUE_BYTES_MAX);
+    machine_rig_expect(
+        &rig, request_of("quota_set { quota { prefix: 'q' bytes: 3000000 } }"), KV__CODE__OK);
+    machine_rig_expect(&rig, call_put_bytes(&arena, "q1", value, 2000000), KV__CODE__OK);
+    (void)open_staging("q2", 2000000, KV__CODE__QUOTA);
+    (void)open_staging("q1", 3000001, KV__CODE__QUOTA);
+    (void)open_staging("q1", 2000000, KV__CODE__OK);
+    (void)open_staging("q1", 2000000, KV__CODE__QUOTA);
+    assert_int_equal(kv_quotas_find(quotas, kv_slice_str("q"))->refused, 3);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_still_machine, close_machine)
@@ -176,6 +192,7 @@ int main(void)
         TEST(a_repeated_run_gets_the_first_answer),
         TEST(an_entry_discards_a_staging_without_progress),
         TEST(stagings_count_against_the_data_limit_and_quotas),
+        TEST(a_quota_does_not_count_the_key_that_a_staging_replaces),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
