@@ -67,6 +67,8 @@ int kvctl_plan_run(const struct kvctl_plan *plan);
 void kvctl_warn_of_leased(struct kvctl *kvctl, uint64_t n_keys);
 
 /* --- pieces.c --- */
+/* Tells whether `present` may be what an interrupted write of `wanted` in pieces has left. */
+bool kvctl_may_be_unfinished(const struct kvctl_entry *present, const struct kvctl_entry *wanted);
 /* The diff as many transactions, each on the condition that its keys are what they were. Progress
  * is shown on a terminal; where it stopped is said. Likewise. */
 int kvctl_plan_apply_pieces(const struct kvctl_plan *plan,

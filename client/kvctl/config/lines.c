@@ -6,6 +6,7 @@
 #include "client/kvctl/process/child.h"
 #include "common/text/json_records.h"
 #include "common/text/number.h"
+#include "common/text/quote.h"
 #include "common/text/text.h"
 
 #include <errno.h>
@@ -205,13 +206,31 @@ static int move_keys(const struct import *import, struct kvctl_document *documen
     return 0;
 }
 
-static void leave_present(struct kvctl_document *wanted, const struct kvctl_document *present)
+static void warn_of_shorter(const struct import *import, struct kv_bytes key)
+{
+    char name[KV_QUOTED_NAME_BYTES];
+
+    kv_quote_name(kv_slice_of(key.data, key.size), name, sizeof name);
+    fprintf(
+        import->kvctl->err,
+        "kvctl import: kept %s, which is shorter than in the file. If an interrupted import has "
+        "left it, delete it and import again\n",
+        name);
+}
+
+static void leave_present(const struct import *import,
+                          struct kvctl_document *wanted,
+                          const struct kvctl_document *present)
 {
     size_t n = 0;
 
     for (size_t i = 0; i < wanted->n_entries; i++) {
-        if (!kvctl_document_find(present, wanted->entries[i].key)) {
+        const struct kvctl_entry *kept = kvctl_document_find(present, wanted->entries[i].key);
+
+        if (!kept) {
             wanted->entries[n++] = wanted->entries[i];
+        } else if (kvctl_may_be_unfinished(kept, &wanted->entries[i])) {
+            warn_of_shorter(import, kept->key);
         }
     }
     wanted->n_entries = n;
@@ -232,7 +251,7 @@ static int apply(struct import *import, struct kvctl_document *wanted, struct kv
         status = kvctl_document_sort(&present, error);
     }
     if (status == 0 && kvctl->args.set[KVCTL_IF_ABSENT]) {
-        leave_present(wanted, &present);
+        leave_present(import, wanted, &present);
     }
     if (status == 0) {
         status = kvctl_diff_make(wanted->arena, &present, wanted, false, &diff, error);

@@ -3,6 +3,7 @@
 #include "client/kvctl/cli/progress.h"
 #include "client/kvctl/cli/request.h"
 #include "client/kvctl/config/diff.h"
+#include "common/text/quote.h"
 
 #include <inttypes.h>
 
@@ -20,8 +21,9 @@ struct pieces {
     size_t n_done;
     size_t n_applied; /* by the last apply() */
     size_t n_pieces;
-    int64_t revision; /* of the last piece */
-    bool is_spread;   /* over several slots, so the whole has no revision */
+    int64_t revision;                     /* of the last piece */
+    bool is_spread;                       /* over several slots, so the whole has no revision */
+    const struct kvctl_entry *unfinished; /* the large key at which it has stopped, or NULL */
     struct kvctl_progress progress;
 };
 
@@ -256,6 +258,20 @@ static int apply_large(struct pieces *pieces, const struct kvctl_change *whole)
 
 /* ---------------------------------------------------------------- the whole */
 
+static uint64_t length_of(const struct kvctl_entry *entry)
+{
+    if (entry->type != KV_TYPE_STRING) {
+        return entry->n_elements;
+    }
+    return kvctl_has_pieces(entry) ? kvctl_pieces_end(entry) : entry->value.size;
+}
+
+bool kvctl_may_be_unfinished(const struct kvctl_entry *present, const struct kvctl_entry *wanted)
+{
+    return present->type == wanted->type && length_of(present) < length_of(wanted) &&
+           (kvctl_has_pieces(wanted) || bytes_of(wanted) > PIECE_BYTES);
+}
+
 static bool is_large(const struct kvctl_change *change)
 {
     return change->to && change->to->n_elements > 0 &&
@@ -292,6 +308,20 @@ static int tell_stop(struct pieces *pieces, int code)
         fprintf(pieces->plan.kvctl->err, ", up to revision %" PRId64, pieces->revision);
     }
     fputs("; the same command applies the rest\n", pieces->plan.kvctl->err);
+    if (pieces->unfinished) {
+        char name[KV_QUOTED_NAME_BYTES];
+
+        kv_quote_name(kv_slice_of(pieces->unfinished->key.data, pieces->unfinished->key.size),
+                      name,
+                      sizeof name);
+        fprintf(pieces->plan.kvctl->err,
+                "kvctl %s: the key %s may be incomplete%s\n",
+                pieces->plan.kvctl->args.command->name,
+                name,
+                pieces->plan.kvctl->args.set[KVCTL_IF_ABSENT]
+                    ? ": delete it first, or --if-absent will keep it so"
+                    : "");
+    }
     return kvctl_interrupted() ? kvctl_interrupt_code() : KVCTL_UNKNOWN;
 }
 
@@ -321,6 +351,7 @@ int kvctl_plan_apply_pieces(const struct kvctl_plan *plan,
         kv_arena_reset(&pieces.arena);
         code =
             large ? apply_large(&pieces, &diff->changes[i]) : apply(&pieces, diff->changes + i, n);
+        pieces.unfinished = large && code != KVCTL_OK ? diff->changes[i].to : NULL;
         pieces.progress.done_bytes += bytes;
         pieces.n_done += large ? code == KVCTL_OK : pieces.n_applied;
         i += n;

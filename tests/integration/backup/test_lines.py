@@ -7,9 +7,9 @@ import os
 import pytest
 
 from backups import run
-from kvcluster import KVCTL, KVD, PATIENCE_S, Cluster, kv
+from kvcluster import KVCTL, KVD, PATIENCE_S, WITH_REDIS, Cluster, kv
 
-pytestmark = pytest.mark.cluster(nodes=1)
+pytestmark = pytest.mark.cluster(nodes=1, options=[WITH_REDIS])
 
 
 @pytest.fixture
@@ -100,6 +100,23 @@ def test_rate_limiters_stay_as_full_as_they_are(cluster, ctl, tmp_path):
     # Other files know no limiters.
     (tmp_path / "a.json").write_text('{"a": {"$limiter": 5}}')
     assert "is not a type" in ctl("import", tmp_path / "a.json", code=1)[1]
+
+
+@pytest.mark.parametrize("kind", ["string", "list"])
+def test_a_key_that_an_import_has_left_incomplete_is_named(ctl, cluster, tmp_path, kind):
+    path = tmp_path / "large.lines"
+    with cluster.leader().redis() as client:
+        for _ in range(20):
+            client.call("APPEND" if kind == "string" else "RPUSH", "from/k", os.urandom(1 << 20))
+    path.write_text(ctl("export", "--lines")[0])
+    words = "import", "--lines", "--if-absent", "--move", "from/=to/", path
+    ctl("quota", "set", "to/", "--bytes", "5MiB")
+    assert 'the key "to/k" may be incomplete: delete it first' in ctl(*words, code=5)[1]
+    ctl("quota", "delete", "to/")
+    assert 'kept "to/k", which is shorter than in the file' in ctl(*words)[1]
+    ctl("del", "to/k")
+    assert ctl(*words) == ("1 keys: 1 created, 0 changed\n", "")
+    assert ctl(*words) == ("1 keys: 0 created, 0 changed\n", "")
 
 
 def test_many_keys_and_options(ctl, tmp_path):
