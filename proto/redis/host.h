@@ -122,6 +122,8 @@ struct kv_redis_host {
     bool (*awaits_facts)(struct kv_redis_call *call);
     /* Tells whether the call would meet a store above its limit. NULL: that is not known. */
     bool (*is_overfull)(const struct kv_redis_call *call);
+    /* On the fiber of a large command: may validate its request, and refuse it. May be NULL. */
+    void (*check_in_steps)(struct kv_redis_call *call);
     /* Checks the range of a setting of the cluster, as its request would. May be NULL. */
     int (*check_setting)(const struct kv_redis_call *call,
                          const char *name,

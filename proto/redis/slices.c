@@ -48,6 +48,12 @@ static KV_INLINE void translate(struct kv_redis_call *call)
 
 static void prepare_request(struct kv_redis_call *call)
 {
+    if (call->host->check_in_steps) {
+        call->host->check_in_steps(call);
+    }
+    if (!call->request) {
+        return;
+    }
     if (kv_command_writes(call->request)) {
         kv_redis_pack_command(call);
     } else if (call->n_parts > 0) {

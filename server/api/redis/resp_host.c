@@ -202,6 +202,17 @@ static bool is_overfull(const struct kv_redis_call *call)
            kv_pipeline_is_idle(&KV_CONTAINER_OF(call->client, struct resp_conn, client)->conn);
 }
 
+static void check_in_steps(struct kv_redis_call *call)
+{
+    struct resp_conn *resp = KV_CONTAINER_OF(call->client, struct resp_conn, client);
+    struct kv_decoded_request verdict;
+
+    kv_pipeline_check_in_steps(&resp->conn, call->request, &verdict);
+    if (verdict.status != 0) {
+        kv_redis_refuse(call, verdict.status, verdict.error.message, verdict.limit);
+    }
+}
+
 static int check_setting(const struct kv_redis_call *call,
                          const char *name,
                          uint64_t value,
@@ -313,6 +324,7 @@ static void open_host(struct kv_server *server)
                                    .usage = usage_of,
                                    .check_setting = check_setting,
                                    .is_overfull = is_overfull,
+                                   .check_in_steps = check_in_steps,
                                    .has_peers = true,
                                    .has_sentinel = server->options.config->listen_sentinel[0],
                                    .tracked_keys_max = TRACKED_KEYS_DEFAULT,

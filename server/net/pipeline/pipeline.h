@@ -118,6 +118,11 @@ struct kv_pipeline_command *kv_pipeline_command_new(struct kv_net_batch *batch);
 void kv_pipeline_hold_batch(struct kv_net_batch *batch);
 /* Validates a request. Returns the verdict, which is valid until the next check. */
 const struct kv_decoded_request *kv_pipeline_check(struct kv_conn *conn, Kv__Request *asked);
+/* On a fiber: validates a long transaction, so that kv_pipeline_check() need not. Passes any other
+ * request. */
+void kv_pipeline_check_in_steps(struct kv_conn *conn,
+                                const Kv__Request *asked,
+                                struct kv_decoded_request *ret_verdict);
 /* Gives the command that was just checked the next place, and sends, queues or refuses it. Moves
  * *rest, the input after it, past the commands that have joined it as a group. */
 int kv_pipeline_ask(struct kv_conn *conn,

@@ -34,6 +34,9 @@ struct kv_pipeline {
     const struct kv_pipeline_command *checked; /* its command, while that is in a queue */
     bool blocks;                               /* by kv_command_waits() */
     struct kv_decoded_request decoded;
+    /* The last transaction that kv_pipeline_check_in_steps() has found valid. Only compared. */
+    const Kv__Request *long_valid;
+    enum kv_command_class long_class;
 };
 
 static inline struct kv_pipeline *kv_pipeline_of(const struct kv_conn *conn)

@@ -74,6 +74,19 @@ def test_a_transaction_that_does_not_compress(client):
     assert all(has(client, i, values[i]) for i in sample)
 
 
+@pytest.mark.parametrize("commands", [
+    [("WATCH", "k" * MB, *range(70_000))],
+    [("MULTI",), ("TYPE", "k" * MB), *[("GET", "k")] * 70_000, ("EXEC",)],
+    [("MULTI",), ("TYPE", "k" * MB), *[("SET", "k", 1)] * 70_000, ("EXEC",)],
+], ids=["watch", "read", "write"])
+def test_a_long_transaction_is_validated_before_any_walk(client, commands):
+    """The search for due keys copies the bounds of a range into a buffer for the longest key."""
+    ask(client, [("SET", f"due{i}", 1, "PX", 1 + i // 20) for i in range(20_000)])
+    answer = ask(client, commands)[-1]
+    assert answer.startswith(b"-ERR operation 0: ") and b"the limit is" in answer
+    assert say(client, "EXISTS k") == b":0\r\n"
+
+
 def test_watch_decides_at_the_last_entry(cluster, client):
     assert say(client, "WATCH k") == OK
     ask(client, [("MULTI",), ("SET", "k", os.urandom(18 * MB))])
