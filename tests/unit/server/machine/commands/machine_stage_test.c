@@ -5,6 +5,7 @@
 
 #include "common/math/min_max.h"
 #include "proto/pack.h"
+#include "proto/unpack.h"
 #include "server/machine/machine.h"
 #include "server/machine/state/internal.h"
 
@@ -20,16 +21,27 @@ enum { LONG_BYTES = KV_VALUE_BYTES_MAX + 1000, PIECE_BYTES = 3 * KV_MIB };
 
 static uint8_t value[LONG_BYTES];
 
+/* Moves an owned request into the arena of the test. */
+static Kv__Request *in_arena(Kv__Request *owned)
+{
+    Kv__Request *request = kv_proto_unpack_in(
+        &arena, &kv__request__descriptor, kv_proto_pack_in(&arena, &owned->base));
+
+    kv__request__free_unpacked(owned, NULL);
+    return request;
+}
+#define REQUEST(...) in_arena(request_of(__VA_ARGS__))
+
 static Kv__Request *step(Kv__Stage__Step which, uint64_t id)
 {
-    return request_of("stage { step: %d id: %" PRIu64 " } by_redis: 1", which, id);
+    return REQUEST("stage { step: %d id: %" PRIu64 " } by_redis: 1", which, id);
 }
 
 /* Returns the id, or 0 after the refusal `code`. */
 static uint64_t open_staging(const char *key, size_t size, Kv__Code code)
 {
     Kv__Reply *reply = machine_rig_write(
-        &rig, request_of("stage { size: %zu key: '%s' prefix_size: %zu }", size, key, strlen(key)));
+        &rig, REQUEST("stage { size: %zu key: '%s' prefix_size: %zu }", size, key, strlen(key)));
     const uint64_t id = reply->code == KV__CODE__OK ? reply->stage->count : 0;
 
     assert_int_equal(reply->code, code);
@@ -106,7 +118,7 @@ static void a_piece_after_a_gap_is_refused(void **state)
 
 static void the_last_entry_checks_the_condition(void **state)
 {
-    const uint64_t id = stage(request_of("put { key: 'k' value: 'v' if_absent: 1 }"));
+    const uint64_t id = stage(REQUEST("put { key: 'k' value: 'v' if_absent: 1 }"));
 
     (void)state;
     machine_rig_put_string(&rig, "k");
@@ -116,13 +128,12 @@ static void the_last_entry_checks_the_condition(void **state)
 
 static void a_repeated_run_gets_the_first_answer(void **state)
 {
-    Kv__Reply *opened = machine_rig_write(&rig, request_of("session_open { }"));
-    Kv__Request *run =
-        request_of("stage { step: 2 } session { session_id: %" PRIu64 " sequence: 1 }",
-                   opened->session_open->session_id);
+    Kv__Reply *opened = machine_rig_write(&rig, REQUEST("session_open { }"));
+    Kv__Request *run = REQUEST("stage { step: 2 } session { session_id: %" PRIu64 " sequence: 1 }",
+                               opened->session_open->session_id);
 
     (void)state;
-    run->stage->id = stage(request_of("counter_add { key: 'k' delta: 1 }"));
+    run->stage->id = stage(REQUEST("counter_add { key: 'k' delta: 1 }"));
     for (int i = 0; i < 2; i++) {
         Kv__Reply *reply = machine_rig_write(&rig, run);
 
@@ -135,7 +146,7 @@ static void a_repeated_run_gets_the_first_answer(void **state)
 
 static void an_entry_discards_a_staging_without_progress(void **state)
 {
-    const uint64_t id = stage(request_of("put { key: 'k' }"));
+    const uint64_t id = stage(REQUEST("put { key: 'k' }"));
 
     (void)state;
     assert_int_equal(kv_machine_next_due_ms(rig.machine), rig.cluster_time_ms + KV_STAGING_IDLE_MS);
@@ -153,7 +164,7 @@ static void stagings_count_against_the_data_limit_and_quotas(void **state)
     (void)state;
     machine_rig_set(&rig, "data-limit", 64 * KV_MIB);
     machine_rig_expect(
-        &rig, request_of("quota_set { quota { prefix: 'q' bytes: 3000000 } }"), KV__CODE__OK);
+        &rig, REQUEST("quota_set { quota { prefix: 'q' bytes: 3000000 } }"), KV__CODE__OK);
     id = open_staging("q1", 2000000, KV__CODE__OK);
     (void)open_staging("q2", 2000000, KV__CODE__QUOTA);
     machine_rig_expect(&rig, step(KV__STAGE__STEP__DISCARD, id), KV__CODE__OK);
@@ -173,7 +184,7 @@ static void a_quota_does_not_count_the_key_that_a_staging_replaces(void **state)
     (void)state;
     machine_rig_set(&rig, "value-limit", KV_VALUE_BYTES_MAX);
     machine_rig_expect(
-        &rig, request_of("quota_set { quota { prefix: 'q' bytes: 3000000 } }"), KV__CODE__OK);
+        &rig, REQUEST("quota_set { quota { prefix: 'q' bytes: 3000000 } }"), KV__CODE__OK);
     machine_rig_expect(&rig, call_put_bytes(&arena, "q1", value, 2000000), KV__CODE__OK);
     (void)open_staging("q2", 2000000, KV__CODE__QUOTA);
     (void)open_staging("q1", 3000001, KV__CODE__QUOTA);
