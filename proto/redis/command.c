@@ -401,11 +401,22 @@ static KV_APART void refuse_size(struct kv_redis_call *call, uint64_t long_bytes
                                "(proto-max-bulk-len)");
 }
 
+/* Only a string may be longer than an element. */
+static bool has_long_element(const struct kv_redis_call *call)
+{
+    for (uint32_t i = 1; i < call->n_words; i++) {
+        if (call->words[i].size > KV_VALUE_BYTES_MAX) {
+            return strcmp(call->command->group, "string") != 0;
+        }
+    }
+    return false;
+}
+
 /* Only a command that stores its words as they are may exceed a request. False: it is answered. */
 static KV_APART bool may_be_long(struct kv_redis_call *call)
 {
     if (kv_redis_has_flag(call->command, KV_REDIS_FLAG_DENYOOM) &&
-        !kv_redis_has_trait(call->command, KV_REDIS_EXPANDS)) {
+        !kv_redis_has_trait(call->command, KV_REDIS_EXPANDS) && !has_long_element(call)) {
         return true;
     }
     refuse_size(call, 0);

@@ -155,13 +155,21 @@ def test_the_empty_key_is_a_key(client, node, database):
         assert other.flushdb() and not other.exists("")
 
 
-@pytest.mark.parametrize("n, size", [(1, 20_000_000), (30, 1_000_000), (1_100_000, 1)])
-def test_a_command_that_is_too_large_fails_alone(client, node, n, size):
+@pytest.mark.parametrize("n, size, limit", [(1, 20_000_000, b"the setting value-limit"),
+                                            (1_100_000, 1, b"1048576 words")])
+def test_a_command_that_is_too_large_fails_alone(client, node, n, size, limit):
     large = ["RPUSH", "l", *[b"*" * size] * n]
     with Resp((HOST, node.ports["redis"])) as raw:
         answers = ask(raw, [["INCR", "n"], large, ["MULTI"], large, ["EXEC"], ["INCR", "n"]])
-    assert b"the setting value-limit" in answers[1] and answers[4].startswith(b"-EXECABORT")
+    assert limit in answers[1] and answers[4].startswith(b"-EXECABORT")
     assert (answers[0], answers[5], client.exists("l")) == (b":1\r\n", b":2\r\n", 0)
+
+
+def test_a_command_above_an_entry_stores_its_elements(client):
+    elements = [b"%d" % i * 500_000 for i in range(10, 40)]
+    assert client.rpush("l", *elements) == 30
+    assert client.pipeline().rpush("l", *elements).execute() == [60]
+    assert client.lrange("l", 0, -1) == elements * 2
 
 
 def test_a_write_reads_a_large_collection_whole(client):
