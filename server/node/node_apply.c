@@ -336,10 +336,16 @@ static bool run_slice(struct kv_node *node,
                       struct kv_slice data)
 {
     if (!kv_node_is_paused(node)) {
+        if (node->memory.long_entry_ms != 0 && kv_node_makes_room(node)) {
+            return false;
+        }
         node->slice = (struct kv_apply_slice){.index = index, .data = data, .proposal = *proposal};
     }
     KV_ASSERT(node->slice.index == index && node->slice.data.data == data.data);
     kv_fiber_run(node->fiber);
+    if (node->slice.has_paused) {
+        node->memory.long_entry_ms = kv_node_now_ns(node) / 1000000;
+    }
     return node->slice.ends_entry;
 }
 

@@ -177,7 +177,9 @@ struct kv_node_reads {
 };
 
 struct kv_node_memory {
-    uint64_t proposed_room;     /* memory-room or data-room, as this node proposed it last */
+    uint64_t long_entry_ms;      /* when an entry has last paused; 0: long ago */
+    uint64_t make_room_until_ms; /* 0: no command waits for that */
+    uint64_t proposed_room;      /* memory-room or data-room, as this node proposed it last */
     uint64_t again_ms;          /* another one is proposed no earlier, unless that one is applied */
     uint64_t pin_room_bytes;    /* of the store's share: left free for what a snapshot keeps */
     uint64_t pin_room_until_ms; /* then it is halved, unless it is needed before */
@@ -489,7 +491,10 @@ bool kv_node_propose_requests(struct kv_node *node,
 /* --- node_memory.c --- */
 /* Begins each turn. False: the node has ended. */
 bool kv_node_memory_turn(struct kv_node *node);
-/* A part of it (node_packing.c). True: the next turn has more to do. */
+/* Between two commands, after a long entry: frees or packs a little if the next write might not fit
+ * the memory. True: that write waits for another turn. */
+bool kv_node_makes_room(struct kv_node *node);
+/* A part of each turn (node_packing.c). True: the next turn has more to do. */
 bool kv_node_packing_turn(struct kv_node *node);
 /* Returns the memory that the store should stay within: its share at most. */
 uint64_t kv_node_store_target(const struct kv_node *node);

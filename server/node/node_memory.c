@@ -4,6 +4,7 @@
 #include "common/log.h"
 #include "common/math/min_max.h"
 #include "server/machine/memory.h"
+#include "server/machine/state/allowance.h"
 #include "server/node/node_internal.h"
 
 #include <inttypes.h>
@@ -339,6 +340,47 @@ static void drop_state_if_due(struct kv_node *node, uint64_t bytes)
     kv_node_replace_machine(node, stand_in);
     node->memory.must_drop_state = false;
     node->memory.has_no_state = true;
+}
+
+/* ---------------------------------------------------------------- room for the next write */
+
+/* A write waits for 5 s, and the next large command takes a part of that. */
+enum { MAKE_ROOM_MS = 3000 };
+
+/* Returns whether another step would free more. */
+static bool make_room(struct kv_machine *machine, const struct kv_machine_memory *memory)
+{
+    /* New packs do not fit into the holes of loose records, so packing first takes memory. */
+    return kv_machine_reclaim(machine) ||
+           (memory->excess_slack_bytes > 0 && kv_machine_defragment(machine, KV_DEFRAG_WORK)) ||
+           kv_machine_pack(machine, KV_DEFRAG_WORK) ||
+           kv_machine_defragment(machine, KV_DEFRAG_WORK);
+}
+
+/* The state machine admits a write by the weight of the data. What a long entry has written is not
+ * packed yet, and what it has replaced is not freed, so both take more than that. */
+bool kv_node_makes_room(struct kv_node *node)
+{
+    const uint64_t now_ms = kv_node_now_ns(node) / 1000000;
+    const uint64_t write_bytes = kv_machine_borrower_bytes(node->machine);
+    struct kv_node_memory *own = &node->memory;
+    struct kv_machine_memory memory;
+
+    kv_machine_memory_get(node->machine, &memory);
+    if (own->make_room_until_ms == 0) {
+        own->make_room_until_ms = now_ms + MAKE_ROOM_MS;
+    }
+    if (less(memory.bytes + write_bytes, KV_ALLOWANCE_BYTES_MIN) > kv_budget_store_share() &&
+        now_ms < own->make_room_until_ms && make_room(node->machine, &memory)) {
+        kv_node_spent(node, "reclaim");
+        return true;
+    }
+    /* Packing goes on taking memory after small entries have passed. */
+    if (now_ms >= own->long_entry_ms + UNPACKED_MS) {
+        own->long_entry_ms = 0;
+    }
+    own->make_room_until_ms = 0;
+    return false;
 }
 
 /* ---------------------------------------------------------------- each turn */

@@ -59,6 +59,34 @@ static uint64_t take_changes(struct kv_node *node, uint64_t work_each)
     return paid;
 }
 
+/* Tells whether dead records remain after so much work. */
+static bool free_dead(struct kv_machine *machine, uint64_t work)
+{
+    bool has_more = true;
+
+    for (uint64_t done = 0; has_more && done < work; done += KV_DEFRAG_WORK) {
+        has_more = kv_machine_reclaim(machine);
+    }
+    return has_more;
+}
+
+/* New packs do not fit into the holes of loose records, so packing first takes memory. A large
+ * store therefore frees what it can before. */
+static void
+pack_or_free(struct kv_machine *machine, const struct kv_machine_memory *memory, uint64_t work)
+{
+    const uint64_t share = kv_budget_store_share();
+
+    if (memory->has_dead && memory->bytes > share / 2 && free_dead(machine, work)) {
+        return;
+    }
+    if (memory->excess_slack_bytes > 0 && (kv_budget_is_tight() || memory->bytes > share)) {
+        (void)kv_machine_defragment(machine, work);
+    } else {
+        (void)kv_machine_pack(machine, work);
+    }
+}
+
 bool kv_node_packing_turn(struct kv_node *node)
 {
     struct kv_node_packing *packing = &node->packing;
@@ -84,12 +112,7 @@ bool kv_node_packing_turn(struct kv_node *node)
     }
     packing->wake_ms = packing->step_ms;
     if (work > 0) {
-        /* New packs do not fit into the holes of loose records, so packing first takes memory. */
-        if (kv_budget_is_tight() && memory.excess_slack_bytes > 0) {
-            (void)kv_machine_defragment(node->machine, work);
-        } else {
-            (void)kv_machine_pack(node->machine, work);
-        }
+        pack_or_free(node->machine, &memory, work);
         kv_node_spent(node, "reclaim");
     }
     return now_ms >= packing->quiet_ms;
