@@ -96,12 +96,13 @@ def test_a_sample_keeps_the_copies_that_this_host_lacks(host, tmp_path, sample):
 
 def test_a_variable_leaves_history_out(host, cluster):
     secret = os.urandom(32)
+    middle = secret[8:24]  # a match of lz4 may take a byte at either end
     for value in secret, b"v":
         assert cluster.leader().put(b"k", value).code == kv.OK
     for word in "no", "yes":
         result = host.run(KVD_BACKUP_NO_HISTORY=word, KVD_BACKUP_COPY=f'cp "$KVD_BACKUP" {word}')
         assert result.returncode == 0, result.stderr
-        assert (secret in (host.backups / word).read_bytes()) == (word == "no")
+        assert (middle in (host.backups / word).read_bytes()) == (word == "no")
     result = host.run(KVD_BACKUP_NO_HISTORY="true")
     assert result.returncode == 1 and "must be yes or no" in result.stderr
 

@@ -238,13 +238,14 @@ def test_a_handover_repeats_the_save(tmp_path, folder):
 
 def test_a_set_without_history(shards, folder):
     secret = os.urandom(32)
+    middle = secret[8:24]  # a match of lz4 may take a byte at either end
     for number, shard in shards.items():
         key = shards.key_on(number).encode()
         shard.must(put=kv.Put(key=key, value=secret))
         shard.must(put=kv.Put(key=key, value=KEYS[key.decode()].encode()))
     for options, has_secret in ([], True), (["--no-history"], False):
         saved = save(shards, folder, *options)
-        assert [secret in file.read_bytes() for file in saved.glob("*.snap")] == [has_secret] * 2
+        assert [middle in file.read_bytes() for file in saved.glob("*.snap")] == [has_secret] * 2
     for number in shards:
         replace(shards, number, saved, "--shard", number)
     ok(shards, *repair(shards))
