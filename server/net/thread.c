@@ -181,10 +181,25 @@ static size_t copy_bytes_of(const struct kv_net_answer *answer)
     return answer->size + (answer->size > out->capacity - out->size ? out->size : 0);
 }
 
+/* The requests of deep pipelines exceed the cache, and an answer touches most of its request. */
+static void prefetch_request(const struct kv_net_answers *answers, size_t i)
+{
+    enum { LINE_BYTES = 64 };
+
+    if (i < answers->n_answers) {
+        const char *request = (const char *)answers->answers[i].request;
+
+#pragma GCC unroll 8
+        for (size_t at = 0; at < sizeof(struct kv_net_request); at += LINE_BYTES) {
+            __builtin_prefetch(request + at);
+        }
+    }
+}
+
 /* A turn takes only so many bytes, and the rest waits for the next. */
 static void take_answers(struct kv_net_thread *thread)
 {
-    enum { TAKEN_TURN_BYTES = 8 * KV_MIB, READ_AHEAD_BYTES = KV_MIB };
+    enum { TAKEN_TURN_BYTES = 8 * KV_MIB, READ_AHEAD_BYTES = KV_MIB, PREFETCHED_ANSWERS = 4 };
     const uint64_t now_ns = thread->server->options.now_ns();
 
     thread->now_ns = now_ns;
@@ -195,6 +210,7 @@ static void take_answers(struct kv_net_thread *thread)
         while (answers->n_taken < answers->n_answers) {
             struct kv_net_answer *answer = &answers->answers[answers->n_taken];
 
+            prefetch_request(answers, answers->n_taken + PREFETCHED_ANSWERS);
             if (thread->taken_bytes >= TAKEN_TURN_BYTES) {
                 kv_wakeup_send(&thread->wake);
                 return;
