@@ -39,7 +39,7 @@ struct kv_replica_ops {
     /* At start, each command of the log: does this program know what it means? KV_UNSUPPORTED with
      * a text ends the start. NULL: it knows all. */
     int (*check_command)(void *arg, struct kv_slice data, struct kv_error *ret_error);
-    /* The next committed entry; data is borrowed for the call. False: a part of it is done, and the
+    /* The next committed entry; data is borrowed for the call. False: it is not finished, and the
      * next turn calls again with the same entry; until then no snapshot is taken. */
     bool (*apply)(
         void *arg, uint64_t index, uint64_t term, enum kv_entry_type type, struct kv_slice data);
