@@ -257,7 +257,7 @@ class Trial:
         """Commands run one after the other, and the store counts what each of them leaves."""
         are_several = times > 1 or str(self.case).startswith(IN_PIECES)
         return (max(each.held() for each in self.figures)
-                + max(stored_bytes, 0) * ROUNDING * are_several
+                + stored_bytes * ROUNDING * are_several
                 + max(each.in_transit() for each in self.figures) * times + NODE_SLACK_BYTES)
 
 
@@ -268,12 +268,15 @@ def check_growth(cluster: capped.Cluster, entrance: capped.Node, trial: Trial,
     for node in nodes:
         assert node.peak_bytes() <= NODE_BYTES
         pathlib.Path(f"/proc/{node.process.pid}/clear_refs").write_text("5")  # resets the peak
-    before = [(node.memory_bytes(), sum_of(node, "data", "history")) for node in nodes]
-    # Packing and snapshots go on meanwhile. The node counts the memory that they take for a while.
+    before = [node.memory_bytes() for node in nodes]
+    # Packing, cuts of the history and snapshots go on meanwhile. So what the store counts at the
+    # end is less than what a request has left, and the largest count is the one to compare with.
+    stored = {node: [sum_of(node, "data", "history")] for node in nodes}
     passing = {node: [sum_of(node, "slack", "pinned")] for node in nodes}
 
     def look() -> bool:
         for node in nodes:
+            stored[node].append(sum_of(node, "data", "history"))
             passing[node].append(sum_of(node, "slack", "pinned"))
         return all(answer.done() for answer in answers)
 
@@ -283,9 +286,9 @@ def check_growth(cluster: capped.Cluster, entrance: capped.Node, trial: Trial,
     wait_applied(cluster)
     peaks = [node.peak_bytes() for node in nodes]
     look()
-    for node, peak, (resident, stored) in zip(nodes, peaks, before):
+    for node, peak, resident in zip(nodes, peaks, before):
         grown = peak - resident
-        most = trial.most_bytes(times, sum_of(node, "data", "history") - stored)
+        most = trial.most_bytes(times, max(stored[node]) - stored[node][0])
         most += max(passing[node]) - passing[node][0]
         report = (f"node {node.number}, {times} at node {entrance.number}: from "
                   f"{resident // MIB} MiB by {grown // MIB}, of at most {most // MIB:.0f}")
