@@ -177,9 +177,10 @@ struct kv_node_reads {
 };
 
 struct kv_node_memory {
-    uint64_t long_entry_ms;      /* when an entry has last paused; 0: long ago */
-    uint64_t make_room_until_ms; /* 0: no command waits for that */
-    uint64_t proposed_room;      /* memory-room or data-room, as this node proposed it last */
+    uint64_t long_entry_ms; /* when an entry has last paused; 0: long ago */
+    uint64_t write_waits_since_ms;
+    bool write_waits;           /* for packing after a long entry */
+    uint64_t proposed_room;     /* memory-room or data-room, as this node proposed it last */
     uint64_t again_ms;          /* another one is proposed no earlier, unless that one is applied */
     uint64_t pin_room_bytes;    /* of the store's share: left free for what a snapshot keeps */
     uint64_t pin_room_until_ms; /* then it is halved, unless it is needed before */

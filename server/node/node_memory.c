@@ -345,7 +345,7 @@ static void drop_state_if_due(struct kv_node *node, uint64_t bytes)
 /* ---------------------------------------------------------------- room for the next write */
 
 /* A write waits for 5 s, and the next large command takes a part of that. */
-enum { MAKE_ROOM_MS = 3000 };
+enum { MAKE_ROOM_MS = 3000, MAKE_ROOM_LOGGED_MS = 500 };
 
 /* Returns whether another step would free more. */
 static bool make_room(struct kv_machine *machine, const struct kv_machine_memory *memory)
@@ -364,22 +364,31 @@ bool kv_node_makes_room(struct kv_node *node)
     const uint64_t now_ms = kv_node_now_ns(node) / 1000000;
     const uint64_t write_bytes = kv_machine_borrower_bytes(node->machine);
     struct kv_node_memory *own = &node->memory;
+    const uint64_t waited_ms = own->write_waits ? now_ms - own->write_waits_since_ms : 0;
     struct kv_machine_memory memory;
 
     kv_machine_memory_get(node->machine, &memory);
-    if (own->make_room_until_ms == 0) {
-        own->make_room_until_ms = now_ms + MAKE_ROOM_MS;
-    }
-    if (less(memory.bytes + write_bytes, KV_ALLOWANCE_BYTES_MIN) > kv_budget_store_share() &&
-        now_ms < own->make_room_until_ms && make_room(node->machine, &memory)) {
+    own->write_waits_since_ms = now_ms - waited_ms;
+    own->write_waits =
+        less(memory.bytes + write_bytes, KV_ALLOWANCE_BYTES_MIN) > kv_budget_store_share() &&
+        waited_ms < MAKE_ROOM_MS && make_room(node->machine, &memory);
+    if (own->write_waits) {
         kv_node_spent(node, "reclaim");
         return true;
+    }
+    if (waited_ms >= MAKE_ROOM_LOGGED_MS) {
+        KV_LOG(WARN,
+               "node",
+               "writes_waited_for_memory",
+               "ms=%" PRIu64 " store_memory_bytes=%" PRIu64
+               " advice=\"send large writes in parts, or add memory\"",
+               waited_ms,
+               memory.bytes);
     }
     /* Packing goes on taking memory after small entries have passed. */
     if (now_ms >= own->long_entry_ms + UNPACKED_MS) {
         own->long_entry_ms = 0;
     }
-    own->make_room_until_ms = 0;
     return false;
 }
 

@@ -3,6 +3,8 @@
 #include "tests/support/c/node/cluster.h"
 #include "tests/support/c/request.h"
 
+#include "common/budget.h"
+#include "server/machine/memory.h"
 #include "server/node/node_internal.h"
 
 #include <setjmp.h>
@@ -32,6 +34,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     (void)state;
+    kv_budget_set_limit(0);
     cluster_check_same(cluster);
     cluster_request_free(large);
     cluster_free(cluster);
@@ -125,6 +128,58 @@ static void a_node_that_became_unfit_gives_no_result(void **state)
     assert_int_equal(cluster_await(cluster, large, 5000), KV__CODE__OUTCOME_UNKNOWN);
 }
 
+static bool lends_memory(struct cluster *all, void *arg)
+{
+    (void)arg;
+    return kv_machine_borrower_bytes(cluster_node(all, leader)->machine) > 0;
+}
+
+/* Leaves loose records of a large write, on a node whose next write may borrow memory. */
+static struct kv_node *write_loose_records(void)
+{
+    struct kv_node *node = cluster_node(cluster, leader);
+
+    kv_budget_set_limit(1024 * KV_MIB);
+    assert_true(cluster_run_until(cluster, lends_memory, NULL, 5000));
+    large = cluster_submit(cluster, leader, call_zset_add(&arena, "zset", 0, 10 * MEMBERS));
+    assert_int_equal(cluster_await(cluster, large, 5000), KV__CODE__OK);
+    assert_true(kv_machine_pack(node->machine, 0));
+    return node;
+}
+
+static void a_write_that_fits_does_not_wait_for_packing(void **state)
+{
+    struct kv_node *node = write_loose_records();
+
+    (void)state;
+    expect(call_put(&arena, "next", ""), KV__CODE__OK);
+    assert_true(kv_machine_pack(node->machine, 0));
+}
+
+static void a_write_that_might_not_fit_waits_for_packing(void **state)
+{
+    struct kv_node *node = write_loose_records();
+
+    (void)state;
+    kv_budget_set_limit(128 * KV_MIB);
+    expect(call_put(&arena, "next", ""), KV__CODE__OK);
+    assert_false(kv_machine_pack(node->machine, 0));
+}
+
+static void a_write_waits_for_packing_three_seconds_at_most(void **state)
+{
+    struct kv_node *node = write_loose_records();
+
+    (void)state;
+    kv_budget_set_limit(128 * KV_MIB);
+    assert_true(kv_node_makes_room(node));
+    node->memory.write_waits_since_ms -= 2999;
+    assert_true(kv_node_makes_room(node));
+    node->memory.write_waits_since_ms -= 1;
+    assert_false(kv_node_makes_room(node));
+    assert_true(kv_machine_pack(node->machine, 0));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -135,6 +190,12 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_crash_in_a_pause_loses_nothing, set_up, tear_down),
         cmocka_unit_test_setup_teardown(
             a_node_that_became_unfit_gives_no_result, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(
+            a_write_that_fits_does_not_wait_for_packing, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(
+            a_write_that_might_not_fit_waits_for_packing, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(
+            a_write_waits_for_packing_three_seconds_at_most, set_up, tear_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
