@@ -46,7 +46,7 @@ struct kv_lane *kv_usage_lane_of(struct kv_conn *conn)
 void kv_usage_conn_deinit(struct kv_conn *conn)
 {
     release(conn->usage.lane);
-    free(conn->usage.long_tally);
+    kv_usage_free_long_tally(conn);
 }
 
 /* ---------------------------------------------------------------- the audit log */

@@ -68,6 +68,7 @@ int kv_usage_admit(struct kv_conn *conn, struct kv_decoded_request *decoded) KV_
 /* The same for a protocol with `waits_for_permits`, before it submits a request of `bytes`. False:
  * the connection is not read for a while. Then its `tick` is called, and it may ask again. */
 bool kv_usage_take_permits(struct kv_conn *conn, struct kv_decoded_request *decoded, size_t bytes);
+void kv_usage_free_long_tally(struct kv_conn *conn);
 /* Takes the permits of a request at once, and lets later ones wait for the debt. False: the user's
  * share of waiting requests is used up. */
 bool kv_usage_owe_permits(struct kv_conn *conn, struct kv_decoded_request *decoded);

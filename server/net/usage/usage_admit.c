@@ -1,4 +1,5 @@
 /* Admission by rates, by a user's share of the waiting requests, and by the number of watches. */
+#include "common/budget.h"
 #include "common/inline.h"
 #include "common/math/min_max.h"
 #include "server/machine/commands/command.h"
@@ -389,6 +390,15 @@ static bool is_long(const Kv__Request *request)
            request->txn->n_then > KV_TALLY_STEP_OPERATIONS;
 }
 
+void kv_usage_free_long_tally(struct kv_conn *conn)
+{
+    if (conn->usage.long_tally) {
+        kv_budget_charge(KV_BUDGET_CONNECTIONS, -(int64_t)sizeof *conn->usage.long_tally);
+        free(conn->usage.long_tally);
+        conn->usage.long_tally = NULL;
+    }
+}
+
 /* Counts a step of a long transaction. Tells whether judge() may follow. Without memory it does,
  * and counts all at once. */
 static KV_APART bool tally_step(struct kv_conn *conn, struct kv_decoded_request *decoded)
@@ -398,8 +408,9 @@ static KV_APART bool tally_step(struct kv_conn *conn, struct kv_decoded_request 
     struct kv_long_tally **tally = &conn->usage.long_tally;
 
     if (!decoded->has_long_tally || (*tally)->directory_number != directory->number) {
-        free(*tally);
+        kv_usage_free_long_tally(conn);
         *tally = directory->n_quotas > 0 ? calloc(1, sizeof **tally) : NULL;
+        kv_budget_charge(KV_BUDGET_CONNECTIONS, *tally ? (int64_t)sizeof **tally : 0);
         decoded->has_long_tally = *tally != NULL;
     }
     if (!*tally) {
@@ -429,8 +440,7 @@ bool kv_usage_take_permits(struct kv_conn *conn, struct kv_decoded_request *deco
         wait_for_permits(conn, &verdict);
     }
     if (decoded->has_permits && decoded->has_long_tally) {
-        free(conn->usage.long_tally);
-        conn->usage.long_tally = NULL;
+        kv_usage_free_long_tally(conn);
         decoded->has_long_tally = false;
     }
     return decoded->has_permits;
