@@ -305,3 +305,40 @@ const char *history_call_name(const struct history_call *call)
     }
     return field ? field->name : "?";
 }
+
+void history_check_explained(const struct history *history, struct checkers *checkers)
+{
+    for (size_t i = 0; i < history->n_calls; i++) {
+        const struct history_call *call = &history->calls[i];
+
+        if (call->internal) {
+            continue;
+        }
+        if (!call->has_returned) {
+            checkers_fail(
+                checkers, "%s of client %u never ended", history_call_name(call), call->client);
+        } else if (call->cls == KV_COMMAND_WRITE && call->status == 0 && !call->is_explained) {
+            checkers_fail(checkers,
+                          "the acknowledged %s of client %u (revision %" PRId64
+                          ") is not in the log",
+                          history_call_name(call),
+                          call->client,
+                          call->revision);
+        } else if (history_is_refused_unseen(call) && !call->is_due) {
+            checkers_fail(
+                checkers,
+                "%s of client %u was refused unseen: %s, which nothing in the log asks for",
+                history_call_name(call),
+                call->client,
+                kv_status_name(call->status));
+        } else if (call->is_contradicted && !call->is_explained) {
+            checkers_fail(checkers,
+                          "%s of client %u was answered %s at revision %" PRId64
+                          ", which is none of the answers that the log has for it",
+                          history_call_name(call),
+                          call->client,
+                          kv_status_name(call->status),
+                          call->revision);
+        }
+    }
+}

@@ -130,6 +130,9 @@ struct history_cut {
 };
 /* The part of history_check() that demands a stated reason for each cut. */
 void history_check_cut(const struct history_cut *cut, struct checkers *checkers);
+
+/* After the whole log has run: each call has ended, and the log explains its answer. */
+void history_check_explained(const struct history *history, struct checkers *checkers);
 /* Returns the name of the call's command in Request. */
 const char *history_call_name(const struct history_call *call);
 

@@ -727,47 +727,6 @@ static void check_ids(struct oracle *oracle)
     }
 }
 
-static void check_calls(struct oracle *oracle)
-{
-    struct history *history = oracle->history;
-
-    for (size_t i = 0; i < history->n_calls; i++) {
-        struct history_call *call = &history->calls[i];
-
-        if (call->internal) {
-            continue;
-        }
-        if (!call->has_returned) {
-            checkers_fail(oracle->checkers,
-                          "%s of client %u never ended",
-                          history_call_name(call),
-                          call->client);
-        } else if (call->cls == KV_COMMAND_WRITE && call->status == 0 && !call->is_explained) {
-            checkers_fail(oracle->checkers,
-                          "the acknowledged %s of client %u (revision %" PRId64
-                          ") is not in the log",
-                          history_call_name(call),
-                          call->client,
-                          call->revision);
-        } else if (history_is_refused_unseen(call) && !call->is_due) {
-            checkers_fail(
-                oracle->checkers,
-                "%s of client %u was refused unseen: %s, which nothing in the log asks for",
-                history_call_name(call),
-                call->client,
-                kv_status_name(call->status));
-        } else if (call->is_contradicted && !call->is_explained) {
-            checkers_fail(oracle->checkers,
-                          "%s of client %u was answered %s at revision %" PRId64
-                          ", which is none of the answers that the log has for it",
-                          history_call_name(call),
-                          call->client,
-                          kv_status_name(call->status),
-                          call->revision);
-        }
-    }
-}
-
 void history_check(struct history *history, struct checkers *checkers, struct truth *truth)
 {
     struct oracle oracle = {.history = history, .checkers = checkers, .truth = truth};
@@ -807,7 +766,7 @@ void history_check(struct history *history, struct checkers *checkers, struct tr
     }
     access_end(history->access, history);
     check_ids(&oracle);
-    check_calls(&oracle);
+    history_check_explained(history, checkers);
     history_check_real_time(history, checkers);
     if (!oracle.machine->store.shards) {
         queues_check(history, &oracle.machine, 1, checkers);
