@@ -262,9 +262,10 @@ struct kv_redis_call {
     /* The client learns from the answer (kv_redis_learn): what it says next is not to be translated
      * before. */
     bool is_lesson;
-    uint32_t version; /* of a script's call: the active version of the machine */
-    uint32_t options; /* what the command's `render` must know of the words, ... */
-    void *memo;       /* ... and what does not fit there; in the arena */
+    uint32_t version;    /* of a script's call: the active version of the machine */
+    uint32_t read_bytes; /* of the request of a large EXEC that only reads; else 0 */
+    uint32_t options;    /* what the command's `render` must know of the words, ... */
+    void *memo;          /* ... and what does not fit there; in the arena */
     struct kv_arena *arena;
     enum kv_redis_topics topics;
     bool is_pattern;       /* of these */
@@ -287,7 +288,6 @@ struct kv_redis_call {
     bool only_tries; /* its Login checks a password, and the connection stays as it is */
     bool has_asked_for_place; /* of its cursor; it may be partial when that dialog has ended */
     uint8_t n_losses;         /* of the walk that it continues */
-    uint32_t read_bytes;      /* of the request of a large EXEC that only reads; else 0 */
     uint64_t user_id;
     /* Not NULL: a dialog. Its replies go to kv_redis_continue() and not to kv_redis_render(). */
     void (*step)(struct kv_redis_call *call, const Kv__Reply *reply);

@@ -104,11 +104,7 @@ struct kv_op {
     /* Not NULL: `bytes` do not go into the log. The write does not wait, and may be an operation
      * of a transaction. It keeps no order with the other writes of its listener. */
     const struct kv_staged_request *staged;
-    enum kv_command_class cls;
     const struct kv_gate *gate; /* the part that needs a version of the machine; NULL: none does */
-    uint64_t deadline_ns;       /* on the clock of kv_env; UINT64_MAX: none */
-    struct kv_listener *listener; /* NULL: only of what came from another node */
-    bool is_patient; /* its client knows no deadline: none passes while it does not take answers */
     /* For a protocol without pages: makes the answer of a long read on the read worker, which may
      * exceed work-limit and reply-limit. Such an op is not cancelled. NULL: the reply is packed. */
     int (*render)(const struct kv_op *op, const Kv__Reply *reply, struct kv_buf *to);
@@ -131,15 +127,19 @@ struct kv_op {
     /* Not NULL: a question to the peers, whose command is not run. The reply has their answers that
      * are not empty, as the elements of `key_random`; `more` tells that one is missing. */
     struct kv_op_question *question;
-    /* the node's own */
-    struct kv_op *next;
-    struct kv_op *prev;
-    struct kv_dlink in_listener; /* in `unread` or `noops`, or in a lane of the relay */
-    uint8_t state;
-    bool is_noop; /* a write that is answered as a read (node_noop.c) */
-    /* By the submitter, of a write with a session's stamp: the node sends it again when the leader
-     * goes, before what came later (RE3 in docs/internals/redis.md). */
+    /* A move between the node's lists touches only the 64 bytes from here to time_ms. */
+    uint64_t deadline_ns;         /* on the clock of kv_env; UINT64_MAX: none */
+    struct kv_listener *listener; /* NULL: only of what came from another node */
+    enum kv_command_class cls;
+    bool is_patient; /* its client knows no deadline: none passes while it does not take answers */
+    /* Of a write with a session's stamp: the node sends it again when the leader goes, before what
+     * came later (RE3 in docs/internals/redis.md). */
     bool repeats;
+    bool was_held;  /* for a takeover, which happens once; the node sets it, too */
+    bool is_report; /* a write of the node itself */
+    /* the node's own */
+    uint8_t state;
+    bool is_noop;     /* a write that is answered as a read (node_noop.c) */
     bool is_extended; /* its deadline has the time besides that it may wait */
     bool is_paced;    /* a range with so much credit that it waits for room, as subscriptions do */
     bool is_slow;     /* a long read that has needed more than KV_READ_SLICES_MAX */
@@ -147,13 +147,14 @@ struct kv_op {
     /* A large MULTI from another node: `request` has no operations. They are decoded when it runs.
      */
     bool is_packed;
-    bool is_report;     /* a write of the node itself */
     bool is_sent_again; /* so that the log may have it already */
-    bool was_held;      /* for a takeover, which happens once; the submitter may set it */
-    uint32_t elements;  /* that a write will touch, as it was told when it came */
-    uint64_t index;     /* of its entry, its read, or its forwarding */
-    uint32_t slot;      /* position in its entry */
-    int64_t time_ms;    /* the leader's cluster time at the index of a read; 0: unknown */
+    struct kv_op *next;
+    struct kv_op *prev;
+    uint64_t index;              /* of its entry, its read, or its forwarding */
+    int64_t time_ms;             /* the leader's cluster time at the index of a read; 0: unknown */
+    struct kv_dlink in_listener; /* in `unread` or `noops`, or in a lane of the relay */
+    uint32_t elements;           /* that a write will touch, as it was told when it came */
+    uint32_t slot;               /* position in its entry */
     uint64_t forwarded_to;
     uint64_t rules_revision; /* of a stream: at which its rights and slots were checked */
     uint64_t credit;

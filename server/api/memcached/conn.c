@@ -18,7 +18,7 @@ static void describe(struct kv_pipeline_command *command, struct kv_memcached_ca
 {
     command->request.owner = call;
     command->asked = call->request;
-    command->sent_bytes = call->sent_bytes;
+    command->sent_bytes = (uint32_t)call->sent_bytes;
     command->terms = call->claim_terms;
     command->is_alone = call->is_alone;
 }

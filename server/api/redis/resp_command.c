@@ -14,7 +14,7 @@ static void describe(struct kv_pipeline_command *command, struct kv_redis_call *
     command->request.op.is_long = call->is_long;
     command->request.op.may_skip_log = call->request->command_case == KV__REQUEST__COMMAND_PUBLISH;
     command->asked = call->request;
-    command->sent_bytes = (size_t)(last->data + last->size - call->words[0].data);
+    command->sent_bytes = (uint32_t)(last->data + last->size - call->words[0].data);
     command->request.op.staged = call->staged;
     command->is_alone = call->staged || call->is_lesson || call->step;
 }

@@ -46,7 +46,8 @@ static size_t offset_of_page(const struct kv_record *page)
 
 /* ---------------------------------------------------------------- reading */
 
-struct kv_string kv_string_open(const struct kv_store *store, const struct kv_record *record)
+KV_INLINE struct kv_string kv_string_open(const struct kv_store *store,
+                                          const struct kv_record *record)
 {
     struct kv_string string = {.record = record, .size = kv_record_length(record)};
     const struct kv_record *holder = record->is_large ? NULL : record;

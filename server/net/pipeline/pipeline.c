@@ -616,7 +616,8 @@ kv_pipeline_receive(struct kv_conn *conn, struct kv_net_answer *answer, struct k
         return;
     }
     pipeline->was_held = command->request.op.was_held;
-    if (pipeline->was_held || pipeline->write_window != 0) {
+    /* gcc would test both fields of the pipeline with one load, which waits for the store above. */
+    if (command->request.op.was_held || pipeline->write_window != 0) {
         kv_pipeline_adapt_window(pipeline);
     }
     if (conclude(conn, command, &bytes) != 0) {

@@ -29,9 +29,9 @@
 struct kv_pipeline_command {
     struct kv_net_request request; /* first; `owner` is the API's call, and `id` the place */
     Kv__Request *asked;            /* without a session */
-    size_t sent_bytes;             /* the size of the command in the client's protocol */
     uint64_t piece_bytes;          /* of an answer in pieces, which `conclude` gets empty; else 0 */
     uint64_t terms;       /* not 0: until its answer, only commands with the same terms go */
+    uint32_t sent_bytes;  /* the size of the command in the client's protocol */
     bool is_alone;        /* no command is taken until its answer */
     bool keeps_code;      /* admission's PERMISSION does not become UNAUTHENTICATED */
     bool goes_on;         /* its answer is dropped, and its place stays open */
