@@ -339,3 +339,19 @@ def test_a_flush_leaves_the_protected_keys_of_each_shard(cluster, one, two):
             assert decode(say(client, "keys *")) == [f"app/{tag}".encode()]
     finally:
         ok(cluster, "unprotect", "app/")
+
+
+def test_a_gradual_flush_empties_only_its_shard(cluster, one, two):
+    for first in range(0, 60000, 1000):
+        names = [f"{{b}}{i}" for i in range(first, first + 1000)]
+        assert one.call("mset", *(word for name in names for word in (name, 1))) == OK
+    assert say(two, "set a 1") == OK
+    flush = kv.Delete(ranges=[kv.KeyRange(start=b"{b}", end=b"{b~")], gradual=True)
+    assert cluster[1].must(delete=flush).delete.in_progress
+    assert say(one, "incr {b}59999") == b":1\r\n"
+    cluster.move([slot_of("b")], 2)
+    try:
+        assert decode(say(one, "keys *")) == []
+        assert sorted(decode(say(two, "keys *"))) == [b"a", b"{b}59999"]
+    finally:
+        cluster.move([slot_of("b")], 1)
