@@ -390,6 +390,13 @@ static KV_INLINE bool may_run(struct kv_redis_call *call)
 
 static KV_APART void refuse_size(struct kv_redis_call *call, uint64_t long_bytes_max)
 {
+    if (call->command && strncmp(call->command->name, "restore", strlen("restore")) == 0) {
+        kv_redis_write_error(call->out,
+                             "ERR the command exceeds %" PRIu64 " bytes, and was not done: "
+                             "kvctl import --from-redis copies larger keys",
+                             (uint64_t)KV_REQUEST_BYTES_MAX);
+        return;
+    }
     kv_redis_write_error(call->out,
                          "ERR the command exceeds %" PRIu64 " bytes or %u words, and was not done: "
                          "send it in parts%s",

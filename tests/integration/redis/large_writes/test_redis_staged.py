@@ -62,6 +62,7 @@ def test_each_string_command_takes_a_long_value(client):
     assert client.call("GETDEL", "a") == bulk(value[::-1])
     assert client.call("RPUSH", "list", value).startswith(b"-ERR ")
     assert client.call("ECHO", value).startswith(b"-ERR the command exceeds 16777216 bytes")
+    assert b"kvctl import" in client.call("RESTORE", "copy", 0, value)
     assert say(client, "DBSIZE") == b":2\r\n"
 
 
