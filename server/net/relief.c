@@ -2,6 +2,7 @@
 
 #include "common/budget.h"
 #include "common/log.h"
+#include "common/math/min_max.h"
 #include "server/net/net_internal.h"
 
 #include <stdlib.h>
@@ -382,12 +383,15 @@ void kv_relief_backlog_grew(struct kv_conn *conn)
 }
 
 /* Returns how many bytes closed connections must free. Half of the requests' bytes do not count,
- * because requests end by themselves. An eighth of the replies' bytes does not count either.
+ * because requests end by themselves. Those of a claimed write do not count at all: its execution
+ * shrinks the share for a moment. An eighth of the replies' bytes does not count either.
  * Several threads admit replies at the same time, so admitted replies can exceed the share. */
-static int64_t excess_bytes(void)
+static int64_t excess_bytes(const struct kv_server *server)
 {
+    const uint64_t requests = kv_budget_charged(KV_BUDGET_REQUESTS);
+    const uint64_t claimed = kv_min_u64(requests, atomic_load(&server->claimed_bytes));
     const uint64_t spared =
-        kv_budget_charged(KV_BUDGET_REQUESTS) / 2 + kv_budget_charged(KV_BUDGET_REPLIES) / 8;
+        claimed + (requests - claimed) / 2 + kv_budget_charged(KV_BUDGET_REPLIES) / 8;
 
     return (int64_t)(kv_budget_client_bytes() - spared) - (int64_t)kv_budget_client_share();
 }
@@ -418,7 +422,7 @@ void kv_relief_turn(struct kv_net_thread *thread)
         return;
     }
     trim_all(thread);
-    close_fullest(thread, excess_bytes(), is_beyond_place);
+    close_fullest(thread, excess_bytes(thread->server), is_beyond_place);
 }
 
 void kv_relief_tick(struct kv_net_thread *thread)

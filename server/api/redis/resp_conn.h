@@ -24,8 +24,7 @@ struct kv_resp_asks {
 struct kv_resp_server {
     struct kv_redis_host host;
     uv_mutex_t lock;
-    _Atomic uint64_t n_clients;     /* ever: their ids */
-    _Atomic uint64_t claimed_bytes; /* by large writes (RE4) */
+    _Atomic uint64_t n_clients; /* ever: their ids */
     atomic_bool is_overfull;    /* kv_node_is_overfull(), before the last answers left the core */
     struct kv_scripts *scripts; /* the stored ones, during a CLIENT PAUSE; under the lock */
     struct kv_resp_asks asks[KV_RESP_ASKS_MAX]; /* under the lock */

@@ -29,7 +29,7 @@ static uint64_t claims_max(void)
 
 static bool try_claim(struct resp_conn *resp, uint64_t bytes, uint64_t place)
 {
-    _Atomic uint64_t *all = &kv_resp_server_of(resp->conn.thread->server)->claimed_bytes;
+    _Atomic uint64_t *all = &resp->conn.thread->server->claimed_bytes;
     uint64_t before = atomic_load(all);
 
     do {
@@ -61,8 +61,7 @@ static bool waits_on(struct resp_conn *resp)
 
 void kv_resp_end_claim(struct resp_conn *resp)
 {
-    atomic_fetch_sub(&kv_resp_server_of(resp->conn.thread->server)->claimed_bytes,
-                     resp->claim.bytes);
+    atomic_fetch_sub(&resp->conn.thread->server->claimed_bytes, resp->claim.bytes);
     resp->claim.bytes = 0;
 }
 

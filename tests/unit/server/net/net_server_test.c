@@ -461,9 +461,9 @@ static void test_client_that_never_reads(void **state)
     stop(node);
 }
 
-/* Returns how many connections are closed while other replies fill so much of the clients' share,
- * and one client has not read its own yet. */
-static uint64_t closed_beside_replies(unsigned percent)
+/* Returns how many connections are closed while others fill so much of the clients' share, and one
+ * client has not read its replies yet. */
+static uint64_t closed_beside(enum kv_budget_part part, unsigned percent, bool is_claimed)
 {
     const int64_t bytes = (int64_t)(kv_budget_client_share() / 100 * percent);
     struct kv_node *node = start_with((struct kv_server_options){.n_threads = 1});
@@ -479,11 +479,12 @@ static uint64_t closed_beside_replies(unsigned percent)
         echo(other, 1);
         assert_true(now_ns() < deadline_ns);
     }
-    kv_budget_charge(KV_BUDGET_REPLIES, bytes);
+    node->server->claimed_bytes = is_claimed ? (uint64_t)bytes : 0;
+    kv_budget_charge(part, bytes);
     echo(other, 2);
     echo(other, 3);
     closed = stats_of(node).too_slow;
-    kv_budget_charge(KV_BUDGET_REPLIES, -bytes);
+    kv_budget_charge(part, -bytes);
     close(late);
     close(other);
     stop(node);
@@ -493,8 +494,15 @@ static uint64_t closed_beside_replies(unsigned percent)
 static void test_replies_just_above_the_share_close_nobody(void **state)
 {
     (void)state;
-    assert_int_equal(closed_beside_replies(105), 0);
-    assert_int_equal(closed_beside_replies(120), 1);
+    assert_int_equal(closed_beside(KV_BUDGET_REPLIES, 105, false), 0);
+    assert_int_equal(closed_beside(KV_BUDGET_REPLIES, 120, false), 1);
+}
+
+static void test_a_claimed_write_closes_nobody(void **state)
+{
+    (void)state;
+    assert_int_equal(closed_beside(KV_BUDGET_REQUESTS, 210, true), 0);
+    assert_int_equal(closed_beside(KV_BUDGET_REQUESTS, 210, false), 1);
 }
 
 static void test_thousand_idle_connections(void **state)
@@ -727,6 +735,7 @@ int main(void)
         cmocka_unit_test(test_large_requests_pause_and_keep_their_order),
         cmocka_unit_test(test_client_that_never_reads),
         cmocka_unit_test(test_replies_just_above_the_share_close_nobody),
+        cmocka_unit_test(test_a_claimed_write_closes_nobody),
         cmocka_unit_test(test_a_turn_reads_a_bounded_amount),
         cmocka_unit_test(test_thousand_idle_connections),
         cmocka_unit_test(test_one_connection_too_many),
