@@ -594,6 +594,7 @@ void kv_history_undo(struct kv_machine_history *history,
     struct kv_record **events = kv_machine_alloc((n + 1) * sizeof(struct kv_record *));
 
     for (size_t i = 0; i < n; i++) {
+        kv_fiber_step();
         events[i] = kv_history_at(history, first + i);
     }
     cut_events(history, point);

@@ -214,6 +214,7 @@ run_fields(const struct kv_string_edit *edit, const Kv__Bits *command, struct kv
 
     kv_draft_init(&draft, edit, command->n_fields);
     for (size_t i = 0; i < command->n_fields && status == 0; i++) {
+        kv_fiber_step();
         is_changed |= run_field(&draft, command->fields[i], &answer->result.bits, i);
         /* Each page may become a version, too. */
         status = kv_held_check(&edit->store->held, 2 * draft.held_bytes, &answer->refusal);

@@ -1,4 +1,5 @@
 /* Places: members of sorted sets whose scores are positions (common/math/geohash.h). */
+#include "common/fiber.h"
 #include "common/math/geohash.h"
 #include "common/reached.h"
 #include "server/machine/commands/command.h"
@@ -116,6 +117,7 @@ int kv_run_geo_add(struct kv_machine *machine, const Kv__Request *request, struc
     members = kv_reply_alloc(machine, command->n_places * sizeof *members);
     add.members = kv_reply_alloc(machine, command->n_places * sizeof(Kv__ZSetMember *));
     for (size_t i = 0; i < command->n_places; i++) {
+        kv_fiber_step();
         kv__zset_member__init(&members[i]);
         members[i].member = command->places[i]->member;
         members[i].score = kv_geo_score(point_of(command->places[i]));
@@ -282,6 +284,7 @@ static int nearest_first(const void *first, const void *second)
 {
     const struct found *a = first, *b = second;
 
+    kv_fiber_step();
     return a->distance_m == b->distance_m  ? compare_numbers(a, b)
            : a->distance_m < b->distance_m ? -1
                                            : 1;
@@ -303,6 +306,7 @@ static int store_places(struct kv_machine *machine,
     int status;
 
     for (size_t i = 0; i < search->n; i++) {
+        kv_fiber_step();
         members[i].member = kv_ref_of(search->found[i].member.member);
         members[i].score = search->found[i].member.score;
         if (command->store_distances) {

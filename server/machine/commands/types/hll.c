@@ -1,6 +1,7 @@
 /* HyperLogLogs: strings in the format of types/hll.h. */
 #include "server/machine/types/hll.h"
 #include "common/assert.h"
+#include "common/fiber.h"
 #include "common/math/min_max.h"
 #include "common/reached.h"
 #include "server/machine/commands/command.h"
@@ -164,6 +165,7 @@ static int add_to_sparse(struct kv_machine *machine,
     int status = open_registers(machine, change, answer);
 
     for (size_t i = 0; i < command->n_elements && status == 0; i++) {
+        kv_fiber_step();
         is_changed |= kv_hll_insert(&change->hll, kv_slice_of_proto(command->elements[i]));
         status = count_steps(machine, &change->hll, answer);
     }

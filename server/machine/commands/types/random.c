@@ -65,6 +65,7 @@ static const uint64_t *choose_different(struct kv_machine *machine, uint64_t n, 
         capacity *= 2;
     }
     table = kv_reply_alloc(machine, capacity * sizeof *table);
+    kv_fiber_prepare_copy(table, capacity * sizeof *table);
     memset(table, 0, capacity * sizeof *table);
     chosen = kv_reply_alloc(machine, n * sizeof *chosen);
     for (uint64_t i = 0; i < n; i++) {

@@ -128,6 +128,7 @@ filter(struct members *members, ProtobufCBinaryData key, bool is_in, struct kv_a
         union kv_ref_memory memory;
         const struct kv_slice name = kv_ref_read(members->items[i], &memory);
 
+        kv_fiber_step();
         if ((walks && name.size <= KV_KEY_BYTES_MAX ? walk_to(&walk, name)
                                                     : kv_map_has(&set, name)) == is_in) {
             members->items[kept++] = members->items[i];
@@ -154,8 +155,10 @@ static void merge(struct kv_ref *items, size_t n_left, size_t n)
         return;
     }
     kv_budget_charge(KV_BUDGET_REPLIES, (int64_t)bytes);
+    kv_fiber_prepare_copy(left, bytes);
     memcpy(left, items, bytes);
     for (size_t i = 0, right = n_left, to = 0; i < n_left; to++) {
+        kv_fiber_step();
         items[to] = right < n && compare(&items[right], &left[i]) < 0 ? items[right++] : left[i++];
     }
     free(left);

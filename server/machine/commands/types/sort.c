@@ -2,6 +2,7 @@
 #include "common/fiber.h"
 #include "common/math/decimal.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/store/memory.h"
 #include "server/machine/types/list.h"
 #include "server/machine/types/map.h"
 #include "server/machine/types/zset.h"
@@ -32,6 +33,8 @@ struct sorting {
     struct kv_answer *answer;
     struct item *items;
     size_t n;
+    /* Owned; NULL: unsorted. qsort() would move items of this size in a loop without pauses. */
+    const struct item **order;
     struct kv_ref *values; /* of the result */
 };
 
@@ -253,6 +256,7 @@ static int collect(struct sorting *sorting)
         return status;
     }
     sorting->items = kv_reply_alloc(sorting->machine, sorting->n * sizeof *sorting->items);
+    kv_fiber_prepare_copy(sorting->items, sorting->n * sizeof *sorting->items);
     memset(sorting->items, 0, sorting->n * sizeof *sorting->items);
     return record->type == KV_MACHINE_TYPE_LIST  ? collect_list(sorting, &source)
            : record->type == KV_MACHINE_TYPE_SET ? collect_set(sorting, &source)
@@ -314,7 +318,8 @@ static int weigh(const struct sorting *sorting, const struct pattern *by, struct
 /* Equal items have equal elements, so the result does not depend on the algorithm of qsort(). */
 static int compare_numbers(const void *left, const void *right)
 {
-    const struct item *a = left, *b = right;
+    const struct item *a = *(const struct item *const *)left;
+    const struct item *b = *(const struct item *const *)right;
 
     kv_fiber_step();
     if (a->number != b->number) {
@@ -325,7 +330,8 @@ static int compare_numbers(const void *left, const void *right)
 
 static int compare_texts(const void *left, const void *right)
 {
-    const struct item *a = left, *b = right;
+    const struct item *a = *(const struct item *const *)left;
+    const struct item *b = *(const struct item *const *)right;
     const int order = a->has_weight != b->has_weight ? a->has_weight - b->has_weight
                                                      : kv_ref_compare(&a->text, &b->text);
 
@@ -333,7 +339,7 @@ static int compare_texts(const void *left, const void *right)
     return order != 0 ? order : kv_ref_compare(&a->element, &b->element);
 }
 
-static int sort(const struct sorting *sorting)
+static int sort(struct sorting *sorting)
 {
     const Kv__Sort *command = sorting->command;
     const struct pattern by =
@@ -343,13 +349,19 @@ static int sort(const struct sorting *sorting)
     for (size_t i = 0; i < sorting->n && status == 0; i++) {
         status = weigh(sorting, &by, &sorting->items[i]);
     }
-    if (status == 0 && sorting->n > 1) {
-        qsort(sorting->items,
-              sorting->n,
-              sizeof *sorting->items,
-              command->alpha ? compare_texts : compare_numbers);
+    if (status != 0 || sorting->n < 2) {
+        return status;
     }
-    return status;
+    sorting->order = kv_machine_alloc(sorting->n * sizeof(struct item *));
+    for (size_t i = 0; i < sorting->n; i++) {
+        kv_fiber_step();
+        sorting->order[i] = &sorting->items[i];
+    }
+    qsort(sorting->order,
+          sorting->n,
+          sizeof(struct item *),
+          command->alpha ? compare_texts : compare_numbers);
+    return 0;
 }
 
 /* ---------------------------------------------------------------- the result */
@@ -377,11 +389,11 @@ static int project(struct sorting *sorting, Kv__SortResult *result)
 
         for (size_t row = 0; row < n; row++) {
             const size_t i = command->descending ? sorting->n - 1 - first - row : first + row;
-            const int found = look_up(sorting,
-                                      &pattern,
-                                      sorting->items[i].element,
-                                      &sorting->values[row * width + column]);
+            const struct item *item = sorting->order ? sorting->order[i] : &sorting->items[i];
+            const int found =
+                look_up(sorting, &pattern, item->element, &sorting->values[row * width + column]);
 
+            kv_fiber_step();
             if (found < 0) {
                 return found;
             }
@@ -462,6 +474,7 @@ int kv_run_sort(struct kv_machine *machine, const Kv__Request *request, struct k
     if (status == 0) {
         status = project(&sorting, result);
     }
+    free(sorting.order);
     if (status == 0) {
         status = sorting.command->store.len > 0 ? store(&sorting, result) : give(&sorting, result);
     }

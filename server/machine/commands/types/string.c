@@ -1,4 +1,5 @@
 /* String commands of kv.proto. */
+#include "common/fiber.h"
 #include "common/inline.h"
 #include "common/math/min_max.h"
 #include "server/machine/commands/command.h"
@@ -755,6 +756,7 @@ int kv_run_put_many(struct kv_machine *machine,
     int status = kv_machine_work(machine, command->n_pairs, answer);
 
     for (size_t i = 0; command->if_absent && i < command->n_pairs && status == 0; i++) {
+        kv_fiber_step();
         if (kv_store_get(&machine->store, kv_slice_of_proto(command->pairs[i]->key))) {
             status =
                 kv_error_set(&answer->refusal.error, KV_EXISTS, "key %zu of the command exists", i);

@@ -115,6 +115,7 @@ static double aggregate(const struct combination *all, double total, double scor
 static int check_scores(const struct combination *all)
 {
     for (size_t i = 0; i < all->n; i++) {
+        kv_fiber_step();
         if (isnan(all->items[i].at.score)) {
             return refuse_nan(all);
         }
@@ -195,6 +196,7 @@ static int unite(struct combination *all)
     for (size_t i = 0; i < all->n; i++) {
         struct found *item = &all->items[i];
 
+        kv_fiber_step();
         item->at.score = weigh(all, item->source, item->at.score);
         if (kept > 0 && kv_ref_compare(&all->items[kept - 1].at.member, &item->at.member) == 0) {
             struct kv_machine_zset_item *total = &all->items[kept - 1].at;
@@ -243,6 +245,7 @@ static int filter(struct combination *all, size_t source, bool has)
         union kv_ref_memory memory;
         double score;
 
+        kv_fiber_step();
         if (find_score(&zset, kv_ref_read(item->at.member, &memory), &score) != has) {
             continue;
         }
@@ -279,6 +282,7 @@ static int subtract(struct combination *all)
         status = filter(all, i, false);
     }
     for (size_t i = 0; i < all->n; i++) {
+        kv_fiber_step();
         all->items[i].at.score = weigh(all, 0, all->items[i].at.score);
     }
     return status;
@@ -295,6 +299,7 @@ int kv_store_zset(struct kv_machine *machine,
     int status = kv_machine_work(machine, n, answer);
 
     for (size_t i = 0; i < n; i++) {
+        kv_fiber_step();
         bytes += members[i].member.size + RECORD_OVERHEAD_BYTES;
     }
     if (status == 0) {
@@ -319,6 +324,7 @@ static struct kv_machine_zset_item *members_of(const struct combination *all)
     struct kv_machine_zset_item *members = kv_reply_alloc(all->machine, all->n * sizeof *members);
 
     for (size_t i = 0; i < all->n; i++) {
+        kv_fiber_step();
         members[i] = all->items[i].at;
     }
     return members;

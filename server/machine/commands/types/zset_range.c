@@ -279,6 +279,7 @@ static int remove_part(struct kv_machine *machine, struct part *part, struct kv_
     seek_part(part, &cursor);
     /* Each that goes is written down by name; the names are in memory until then. */
     for (uint64_t i = 0; i < n && status == 0; i++) {
+        kv_fiber_step();
         kv_machine_zset_next(&cursor, &members[i]);
         bytes += members[i].member.size + TOMBSTONE_OVERHEAD_BYTES;
         status = kv_machine_check_written(machine, bytes, answer);
@@ -315,6 +316,7 @@ static int store_part(struct kv_machine *machine,
         seek_part(part, &cursor);
     }
     for (uint64_t i = 0; i < n && status == 0; i++) {
+        kv_fiber_step();
         kv_machine_zset_next_item(&cursor, &members[i]);
         status = kv_held_check(&machine->store.held, 0, &answer->refusal);
     }
