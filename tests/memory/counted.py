@@ -33,6 +33,7 @@ ROUNDING = 9 / 8
 # The first pages of stacks, slabs and arenas.
 MACHINE_SLACK_BYTES = 256 << 10
 SMALL_REPLY_BYTES = 64 << 10
+TURN_MS = 50  # of CPU time
 
 NODE_BYTES = 512 * MIB
 # Huge pages that are ready ahead, the log's buffers, and the copies that ref.c allows.
@@ -61,6 +62,7 @@ class Figures:
     decoded: int
     reply: int
     digest: int  # of the reply and the state
+    unpaused_ns: int  # of a write: the most CPU time between two places where a node may pause
 
     def held(self) -> float:
         """A reply lies outside the allowance. It consists of copies if its records are packed."""
@@ -142,6 +144,21 @@ def check_on_a_machine(cases: list[Case], shape: Shape) -> None:
                 with probe.branch():
                     probe.configure("reply-limit", SMALL_REPLY_BYTES)
                     faults += [f"short: {text}" for text in excess(case, probe.order(*request))]
+    assert not faults, "\n".join(faults)
+
+
+def check_pauses(cases: list[Case], n: int, shape: Shape) -> None:
+    """A node can end its turn in time within each write, on loose and on packed data."""
+    faults = []
+    with Probe() as probe:
+        probe.configure("data-limit", 8192 * MIB)
+        probe.configure("memory-room", 12288 * MIB)
+        assert probe.fill(sorted({key for case in cases for key in case.keys()}), n, shape)
+        for layout in "loose", "packed":
+            for case in cases:
+                ms = probe.attempt(case.request(n, shape)).unpaused_ns // 1000000
+                faults += [f"{layout}: {case}: {ms} ms without a pause"] * (ms > TURN_MS)
+            probe.order("p")
     assert not faults, "\n".join(faults)
 
 

@@ -1,5 +1,6 @@
 /* A state machine that tells, for each request, the memory that it counted and the resident memory
- * that it took. counted.py directs it.
+ * that it took. It also tells how long a write has run without a chance to pause. counted.py
+ * directs it.
  *
  * The input is a series of orders: a letter, a size of four bytes, and so many bytes.
  *
@@ -13,6 +14,7 @@
 
 #include "common/assert.h"
 #include "common/budget.h"
+#include "common/fiber.h"
 #include "common/math/min_max.h"
 #include "common/math/xxh3.h"
 #include "server/machine/machine.h"
@@ -28,6 +30,7 @@
 #include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 enum { STEP_WORK = 1 << 20, MMAP_BYTES = 128 * KV_KIB };
@@ -35,13 +38,28 @@ enum { STEP_WORK = 1 << 20, MMAP_BYTES = 128 * KV_KIB };
 struct figures {
     int code;
     bool is_write;
-    uint64_t counted, unpacked, resident, request, decoded, reply, digest;
+    uint64_t counted, unpacked, resident, request, decoded, reply, digest, unpaused_ns;
 };
 
 static struct kv_machine *machine;
 static struct kv_redis_host host;
 static struct kv_redis_client client;
 static struct figures figures;
+
+/* A node runs its writes on such a fiber, and may pause wherever the steps are used up. */
+static struct {
+    struct kv_fiber *fiber;
+    const Kv__Request *request;
+    uint64_t since_ns;
+} writing;
+
+static uint64_t cpu_ns(void)
+{
+    struct timespec now;
+
+    KV_ASSERT(clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now) == 0);
+    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
+}
 
 /* ---------------------------------------------------------------- the count */
 
@@ -94,7 +112,10 @@ void __wrap_kv_redis_render(const struct kv_redis_call *call,
                             const Kv__Reply *reply,
                             struct kv_redis_out *out)
 {
+    const uint64_t began_ns = cpu_ns();
+
     figures.reply = kv_max_u64(figures.reply, kv__reply__get_packed_size(reply));
+    writing.since_ns += cpu_ns() - began_ns;
     __real_kv_redis_render(call, reply, out);
 }
 
@@ -151,9 +172,11 @@ static void add_to_digest(ProtobufCBuffer *buffer, size_t size, const uint8_t *b
 
 static void on_reply(void *arg, Kv__Reply *reply)
 {
+    const uint64_t began_ns = cpu_ns();
     const size_t size = kv__reply__pack_to_buffer(reply, &(ProtobufCBuffer){add_to_digest});
 
     (void)arg;
+    writing.since_ns += cpu_ns() - began_ns; /* a node packs in steps */
     note_count();
     figures.code = (int)reply->code;
     if (reply->result_case == KV__REPLY__RESULT_SCRIPT &&
@@ -165,6 +188,27 @@ static void on_reply(void *arg, Kv__Reply *reply)
     if (reply->hint && strcmp(reply->hint->limit, "reply-limit") == 0) {
         figures.reply = machine->settings.reply_bytes;
     }
+}
+
+static void note_steps(void *arg)
+{
+    const uint64_t now_ns = cpu_ns();
+
+    (void)arg;
+    figures.unpaused_ns = kv_max_u64(figures.unpaused_ns, now_ns - writing.since_ns);
+    writing.since_ns = now_ns;
+    (void)kv_fiber_allow(KV_APPLY_STEPS);
+}
+
+static void run_write(void *arg)
+{
+    writing.since_ns = cpu_ns();
+    note_steps(arg);
+    KV_ASSERT(kv_machine_begin(machine, machine->applied_index + 1, KV_MACHINE_VERSION, 1) == 0);
+    (void)kv_machine_execute(machine, writing.request, on_reply, NULL);
+    kv_machine_end(machine);
+    note_steps(arg);
+    (void)kv_fiber_allow(0);
 }
 
 static void run(const Kv__Request *request, const struct kv_arena *arena)
@@ -179,10 +223,8 @@ static void run(const Kv__Request *request, const struct kv_arena *arena)
     figures.counted = 0;
     before = peak_bytes();
     if (figures.is_write) {
-        KV_ASSERT(kv_machine_begin(machine, machine->applied_index + 1, KV_MACHINE_VERSION, 1) ==
-                  0);
-        (void)kv_machine_execute(machine, request, on_reply, NULL);
-        kv_machine_end(machine);
+        writing.request = request;
+        kv_fiber_run(writing.fiber);
     } else if (cls == KV_COMMAND_READ) {
         kv_machine_read(machine, request, on_reply, NULL);
     }
@@ -292,7 +334,7 @@ static void obey(uint8_t letter, struct kv_slice bytes)
     kv_arena_deinit(&arena);
     printf("{\"code\": %d, \"is_write\": %d, \"counted\": %" PRIu64 ", \"resident\": %" PRIu64
            ", \"request\": %" PRIu64 ", \"decoded\": %" PRIu64 ", \"reply\": %" PRIu64
-           ", \"unpacked\": %" PRIu64 ", \"digest\": %" PRIu64 "}\n",
+           ", \"unpacked\": %" PRIu64 ", \"digest\": %" PRIu64 ", \"unpaused_ns\": %" PRIu64 "}\n",
            figures.code,
            figures.is_write,
            figures.counted,
@@ -301,7 +343,8 @@ static void obey(uint8_t letter, struct kv_slice bytes)
            figures.decoded,
            figures.reply,
            figures.unpacked,
-           figures.digest);
+           figures.digest,
+           figures.unpaused_ns);
     (void)fflush(stdout);
 }
 
@@ -322,6 +365,7 @@ static void open_as_new_cluster(void)
 
 int main(void)
 {
+    static const struct kv_fiber_ops ops = {run_write, note_steps};
     uint8_t head[5];
 
     /* Memory then becomes resident in small pages, and large buffers go back when they are freed.
@@ -330,6 +374,7 @@ int main(void)
     kv_blocks_keep(0);
     kv_blocks_keep_heap(MMAP_BYTES);
     open_as_new_cluster();
+    KV_ASSERT(kv_fiber_open(&ops, NULL, &writing.fiber) == 0);
     redis_host_init(&host);
     kv_redis_client_init(&client, &host, 1);
     client.machine_version = KV_MACHINE_VERSION;

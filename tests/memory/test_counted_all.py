@@ -19,6 +19,10 @@ def test_a_state_machine(shape: str) -> None:
     counted.check_on_a_machine(CASES, SHAPES[shape])
 
 
+def test_large_writes_pause() -> None:
+    counted.check_pauses(counted.writes(), 900_000, SHAPES["short"])
+
+
 @pytest.mark.parametrize("case", counted.writes(), ids=str)
 def test_nodes(tmp_path: pathlib.Path, case: Case) -> None:
     counted.check_on_nodes(tmp_path, case)
