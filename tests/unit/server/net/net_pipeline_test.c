@@ -49,7 +49,7 @@ static int lines_ask(struct kv_conn *conn, bool writes, struct kv_slice key, str
     }
     command->request.owner = call;
     command->asked = &call->request;
-    command->sent_bytes = key.size;
+    command->sent_bytes = (uint32_t)key.size;
     (void)kv_pipeline_check(conn, command->asked);
     return kv_pipeline_ask(conn, command, rest);
 }
