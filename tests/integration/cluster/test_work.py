@@ -242,7 +242,8 @@ def send_redis(rig: Rig, line: str, sent: bytes) -> None:
 def mend_redis(rig: Rig, line: str, writes: bool) -> bool:
     if line.startswith("flush"):
         rig.fill()
-    elif line.startswith("swapdb"):
+    elif line.startswith("swapdb") and rig.redis.call("exists", "k0") == b":0\r\n":
+        # At the full sizes, the cases of MSET leave more keys than SWAPDB may copy.
         rig.do(encode("swapdb", 0, 1))
     elif line.startswith(("del <", "unlink <")):
         rig.fill_keys()
