@@ -251,14 +251,15 @@ void kv_buf_deinit_later(struct kv_buf *buf)
     kv_buf_deinit(buf);
 }
 
-/* Returns memory to be freed, or NULL when another block has to be made ready. */
+/* Returns memory to be freed, or NULL when another block has to be made ready. Freeing and
+ * trimming come first: a store that grows fast wants blocks without a pause. */
 static void *wait_for_work(void)
 {
     void *memory = NULL;
 
     (void)pthread_mutex_lock(&mutex);
-    while (!is_wanted || n_kept >= ahead) {
-        is_wanted = false;
+    for (;;) {
+        is_wanted = is_wanted && n_kept < ahead;
         if (n_unfreed > 0) {
             memory = unfreed[--n_unfreed];
             break;
@@ -273,6 +274,8 @@ static void *wait_for_work(void)
             (void)pthread_mutex_lock(&mutex);
             n_served = ticket;
             (void)pthread_cond_broadcast(&has_trimmed);
+        } else if (is_wanted) {
+            break;
         } else {
             (void)pthread_cond_wait(&has_work, &mutex);
         }
