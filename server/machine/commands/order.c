@@ -1,6 +1,7 @@
 #include "server/machine/commands/order.h"
 
 #include "common/fiber.h"
+#include "common/math/min_max.h"
 
 /* Of a value, as much work as one element: a heap compares it several times. */
 enum { ELEMENT_COMPARED_BYTES = 1024 };
@@ -93,6 +94,12 @@ static void push(struct kv_order *order, struct kv_order_item item)
 {
     size_t at = order->n;
 
+    /* The arrays that doubling leaves behind would take more memory than the work counts. */
+    if (order->capacity == 0) {
+        order->capacity =
+            kv_min_u64(kv_min_u64(order->most, order->expected), order->machine->store.work_max);
+        order->items = kv_reply_alloc(order->machine, order->capacity * sizeof item);
+    }
     order->items =
         kv_reply_grow(order->machine, order->items, order->n++, &order->capacity, sizeof item);
     for (; at > 0 && is_before(order, &order->items[(at - 1) / 2], &item); at = (at - 1) / 2) {

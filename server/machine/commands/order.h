@@ -16,12 +16,13 @@ struct kv_order_item {
     void *slot; /* of kv_copies_keep() */
 };
 
-/* The caller sets the first four fields, and zeroes the rest. */
+/* The caller sets the first five fields, and zeroes the rest. */
 struct kv_order {
     struct kv_machine *machine;
     Kv__RangeOrder by;
-    bool descending; /* records that compare equal ascend by key nevertheless */
-    uint64_t most;   /* records that are kept; at least 1 */
+    bool descending;   /* records that compare equal ascend by key nevertheless */
+    uint64_t most;     /* records that are kept; at least 1 */
+    uint64_t expected; /* records that will come, as a rule at most */
 
     struct kv_order_item after; /* without a record: from the first on */
     struct kv_order_item *items;

@@ -12,6 +12,7 @@
 #include "server/machine/commands/past.h"
 #include "server/machine/commands/shards/slots.h"
 #include "server/machine/commands/tally.h"
+#include "server/machine/state/walk.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -393,7 +394,8 @@ static int collect_ordered(struct kv_machine *machine,
     struct kv_order order = {.machine = machine,
                              .by = range->order_by,
                              .descending = range->descending,
-                             .most = query->max_keys};
+                             .most = query->max_keys,
+                             .expected = kv_walk_count(&machine->store, range->range)};
     const int status = feed_order(machine, query, &order, answer);
     uint64_t bytes = 0;
 
