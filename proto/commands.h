@@ -17,6 +17,7 @@ enum kv_command_flags {
     KV_OF_LEADER = 8,   /* of NODE: the other nodes answer NOT_LEADER */
     KV_OF_SESSION = 16, /* about a session itself: carries no stamp of one */
     KV_LASTS = 32,      /* its answer takes as long as it takes: it is sent again only when lost */
+    KV_OVERDRAWS = 64,  /* helps to empty a full store, so it may exceed the data limit a little */
 };
 
 /* X(name, tag, effect, flags, rule). The name is that of the field of Request, the tag its
@@ -63,15 +64,15 @@ enum kv_command_flags {
     X(count, COUNT, READ, KV_IN_TXN, OWN)                                            \
     X(range, RANGE, READ_OR_STREAM, KV_IN_TXN, OWN)                                  \
     X(type, TYPE, READ, KV_IN_TXN, READS)                                            \
-    X(rename, RENAME, WRITE, KV_IN_TXN | KV_GROWS, OWN)                              \
+    X(rename, RENAME, WRITE, KV_IN_TXN | KV_GROWS | KV_OVERDRAWS, OWN)               \
     X(copy, COPY, WRITE, KV_IN_TXN | KV_GROWS, OWN)                                  \
     X(touch, TOUCH, WRITE, KV_IN_TXN | KV_GROWS, OWN)                                \
-    X(expire, EXPIRE, WRITE, KV_IN_TXN | KV_GROWS, OWN)                              \
+    X(expire, EXPIRE, WRITE, KV_IN_TXN | KV_GROWS | KV_OVERDRAWS, OWN)               \
     X(persist, PERSIST, WRITE, KV_IN_TXN | KV_GROWS, WRITES)                         \
     X(ttl, TTL, READ, KV_IN_TXN, READS)                                              \
     X(key_size, KEY_SIZE, READ, KV_IN_TXN, READS)                                    \
     X(key_random, KEY_RANDOM, READ, KV_IN_TXN, OWN)                                  \
-    X(database_swap, DATABASE_SWAP, WRITE, KV_IN_TXN | KV_GROWS, OWN)                \
+    X(database_swap, DATABASE_SWAP, WRITE, KV_IN_TXN | KV_GROWS | KV_OVERDRAWS, OWN) \
     X(cache_use, CACHE_USE, WRITE, KV_GROWS, NOTHING)                                \
     /* settings and cluster */                                                       \
     X(config_list, CONFIG_LIST, READ, 0, LOGIN)                                      \
@@ -103,7 +104,7 @@ enum kv_command_flags {
     X(hash_scan, HASH_SCAN, READ, KV_IN_TXN, READS)                                  \
     X(hash_names, HASH_NAMES, READ, KV_IN_TXN, READS)                                \
     X(hash_random, HASH_RANDOM, READ, KV_IN_TXN, READS)                              \
-    X(hash_expire, HASH_EXPIRE, WRITE, KV_IN_TXN | KV_GROWS, WRITES)                 \
+    X(hash_expire, HASH_EXPIRE, WRITE, KV_IN_TXN | KV_GROWS | KV_OVERDRAWS, WRITES)  \
     X(hash_ttl, HASH_TTL, READ, KV_IN_TXN, READS)                                    \
     /* lists */                                                                      \
     X(list_push, LIST_PUSH, WRITE, KV_IN_TXN | KV_GROWS, WRITES)                     \
@@ -151,9 +152,9 @@ enum kv_command_flags {
     X(stream_load, STREAM_LOAD, WRITE, KV_IN_TXN | KV_GROWS, WRITES)                 \
     X(group_set, GROUP_SET, WRITE, KV_IN_TXN | KV_GROWS, WRITES)                     \
     X(group_consumer, GROUP_CONSUMER, WRITE, KV_IN_TXN | KV_GROWS, WRITES)           \
-    X(group_read, GROUP_READ, WRITE, KV_IN_TXN | KV_GROWS, OWN)                      \
+    X(group_read, GROUP_READ, WRITE, KV_IN_TXN | KV_GROWS | KV_OVERDRAWS, OWN)       \
     X(group_ack, GROUP_ACK, WRITE, KV_IN_TXN, WRITES)                                \
-    X(group_claim, GROUP_CLAIM, WRITE, KV_IN_TXN | KV_GROWS, BOTH)                   \
+    X(group_claim, GROUP_CLAIM, WRITE, KV_IN_TXN | KV_GROWS | KV_OVERDRAWS, BOTH)    \
     X(group_pending, GROUP_PENDING, READ, KV_IN_TXN, READS)                          \
     /* bitmaps, HyperLogLogs and places */                                           \
     X(bits, BITS, WRITE, KV_IN_TXN | KV_GROWS, BOTH)                                 \

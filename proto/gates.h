@@ -25,6 +25,8 @@ enum kv_since {
     KV_SINCE_LARGE_SCRIPTS = 13,
     /* Records of DynamoDB's streams give way to writes in a full store. */
     KV_SINCE_STREAM_EVICTION = 13,
+    /* The commands with KV_OVERDRAWS run in a full store. */
+    KV_SINCE_OVERDRAFT = 13,
 };
 
 struct kv_gate {

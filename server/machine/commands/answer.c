@@ -422,7 +422,7 @@ static KV_INLINE int run_bounded(struct kv_machine *machine,
                                  const Kv__Request *request,
                                  struct kv_answer *answer)
 {
-    const int status = command->run(machine, request, answer);
+    const int status = kv_command_run(command, machine, request, answer);
 
     return machine->caller.work_max != 0 ? kv_work_check(machine, status, answer) : status;
 }

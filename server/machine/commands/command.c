@@ -26,10 +26,22 @@ static int validate_for_node(const Kv__Request *request,
 #define FOR_NODE_STREAM FOR_NODE
 
 static const struct kv_command commands[] = {
-#define ROW(name, tag, effect, ...) [KV__REQUEST__COMMAND_##tag] = {FOR_##effect(name)},
+#define ROW(name, tag, effect, flags, ...) \
+    [KV__REQUEST__COMMAND_##tag] = {FOR_##effect(name), ((flags)&KV_OVERDRAWS) != 0},
     KV_COMMAND_MAP(ROW)
 #undef ROW
 };
+
+int kv_command_overdraw(struct kv_machine *machine,
+                        const Kv__Request *request,
+                        struct kv_answer *answer)
+{
+    const uint64_t before = kv_machine_live_bytes(machine);
+    const int status = kv_command_find(request)->run(machine, request, answer);
+
+    kv_machine_note_overdraft(machine, before);
+    return status;
+}
 
 const struct kv_command *kv_command_find(const Kv__Request *request)
 {

@@ -19,8 +19,21 @@ struct kv_command {
     /* 0 or a negative status with answer->refusal. What a write that fails has changed by then is
      * taken back by the caller. NULL: no reply of the machine's answers the command. */
     kv_run_fn run;
+    bool overdraws; /* KV_OVERDRAWS */
 };
 const struct kv_command *kv_command_find(const Kv__Request *request);
+/* Runs such a command, with kv_machine_note_overdraft(). */
+int kv_command_overdraw(struct kv_machine *machine,
+                        const Kv__Request *request,
+                        struct kv_answer *answer) KV_MUST_CHECK;
+
+static inline int kv_command_run(const struct kv_command *command,
+                                 struct kv_machine *machine,
+                                 const Kv__Request *request,
+                                 struct kv_answer *answer)
+{
+    return (command->overdraws ? kv_command_overdraw : command->run)(machine, request, answer);
+}
 
 /* Each command of proto/commands.h has kv_validate_NAME and kv_run_NAME, in the file of its group.
  */

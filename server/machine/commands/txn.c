@@ -284,6 +284,25 @@ static int check_whole_range(const struct kv_machine *machine,
                         page->n_kvs);
 }
 
+/* Tells whether it moves one member from a set to another, as the translation of SMOVE does.
+ * That counts as a command with KV_OVERDRAWS. */
+static bool is_set_move(const Kv__Txn *txn)
+{
+    const Kv__SetRemove *removal;
+    const Kv__SetAdd *addition;
+
+    if (txn->n_then != 2 || txn->n_otherwise != 0 ||
+        txn->then[0]->command_case != KV__REQUEST__COMMAND_SET_REMOVE ||
+        txn->then[1]->command_case != KV__REQUEST__COMMAND_SET_ADD) {
+        return false;
+    }
+    removal = txn->then[0]->set_remove;
+    addition = txn->then[1]->set_add;
+    return removal->n_members == 1 && addition->n_members == 1 &&
+           kv_slice_equal(kv_slice_of_proto(removal->members[0]),
+                          kv_slice_of_proto(addition->members[0]));
+}
+
 /* One command on the machine as it is now. Its answer has memory of its own: those of other
  * operations are still needed. */
 static int run_operation(struct kv_machine *machine,
@@ -293,6 +312,9 @@ static int run_operation(struct kv_machine *machine,
 {
     const Kv__Request *operation = step->request;
     const uint64_t written_bytes = machine->store.written_bytes;
+    const bool is_move =
+        operation->command_case == KV__REQUEST__COMMAND_TXN && is_set_move(operation->txn);
+    const uint64_t live_bytes = is_move ? kv_machine_live_bytes(machine) : 0;
     int status;
 
     if (is_exhausted(machine)) {
@@ -302,12 +324,15 @@ static int run_operation(struct kv_machine *machine,
     machine->store.counts_lookups =
         machine->is_asked && !step->plan && !kv_command_writes(operation);
     status = step->plan ? run_branch(machine, operation->txn, step->plan, answer)
-                        : kv_command_find(operation)->run(machine, operation, answer);
+                        : kv_command_run(kv_command_find(operation), machine, operation, answer);
     machine->store.counts_lookups = false;
     /* A read may come between two writes of an entry, on one node alone. */
     machine->operation += !machine->reading;
     if (status == 0 && step->needs_whole_range) {
         status = check_whole_range(machine, operation, answer);
+    }
+    if (is_move) {
+        kv_machine_note_overdraft(machine, live_bytes);
     }
     if (status == 0) {
         kv_notices_name(machine, operation, &answer->reply);

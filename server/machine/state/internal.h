@@ -154,6 +154,8 @@ void kv_machine_update_data_room(struct kv_machine *machine);
 uint64_t kv_machine_spare_room(const struct kv_machine *machine);
 /* Returns what the data limit leaves for both classes of history; UINT64_MAX: there is no limit. */
 uint64_t kv_machine_history_room(const struct kv_machine *machine);
+/* Lets the growth of the live data since then exceed the data limit, by 4 MiB in all. */
+void kv_machine_note_overdraft(struct kv_machine *machine, uint64_t live_before);
 /* KV_NO_SPACE: a command has made the live data larger than before, and than the data limit. */
 int kv_machine_check_space(const struct kv_machine *machine,
                            const struct kv_store_point *point,

@@ -183,6 +183,15 @@ static uint64_t tolerance(const struct kv_machine *machine, const struct kv_stor
                : 0;
 }
 
+void kv_machine_note_overdraft(struct kv_machine *machine, uint64_t live_before)
+{
+    const uint64_t live = kv_machine_live_bytes(machine);
+
+    if (live > live_before && kv_machine_has(machine, KV_SINCE_OVERDRAFT)) {
+        machine->store.overdrawn_bytes += live - live_before;
+    }
+}
+
 KV_INLINE int kv_machine_check_space(const struct kv_machine *machine,
                                      const struct kv_store_point *point,
                                      uint64_t live_before,
@@ -191,10 +200,17 @@ KV_INLINE int kv_machine_check_space(const struct kv_machine *machine,
     const uint64_t limit = kv_settings_data_limit(&machine->settings);
     const uint64_t live = kv_machine_live_bytes(machine);
     const uint64_t other = other_bytes(machine);
+    uint64_t unchanged;
 
     /* Sessions count, but none is refused: who deletes may need one. */
-    if (limit == 0 || live + other <= limit || live <= live_before + tolerance(machine, point) ||
-        (machine->may_overdraw && live + other <= limit + OVERDRAFT_BYTES)) {
+    if (limit == 0 || live + other <= limit) {
+        return 0;
+    }
+    unchanged = live_before + tolerance(machine, point);
+    if (live <= unchanged ||
+        (live + other <= limit + OVERDRAFT_BYTES &&
+         (machine->may_overdraw ||
+          live - unchanged <= machine->store.overdrawn_bytes - point->overdrawn_bytes))) {
         return 0;
     }
     return no_space(machine, live_before + other, live + other, refusal);

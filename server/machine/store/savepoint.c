@@ -30,6 +30,7 @@ void kv_store_save(const struct kv_store *store, struct kv_store_point *ret_poin
     ret_point->state_hash = store->state_hash;
     ret_point->evictions = store->cache.evictions;
     ret_point->made_bytes = store->held.made_bytes;
+    ret_point->overdrawn_bytes = store->overdrawn_bytes;
     ret_point->n_notices = store->notices.n;
     ret_point->named_until = store->notices.named_until;
 }
@@ -76,6 +77,7 @@ void kv_store_restore(struct kv_store *store, const struct kv_store_point *point
     store->changed = point->changed;
     store->cache.evictions = point->evictions;
     store->held.made_bytes = point->made_bytes;
+    store->overdrawn_bytes = point->overdrawn_bytes;
     store->notices.n = point->n_notices;
     store->notices.named_until = point->named_until;
 }

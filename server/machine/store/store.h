@@ -110,15 +110,16 @@ struct kv_store {
     /* Of the running command. */
     enum kv_writer writer;
     bool changed;
-    uint64_t work;          /* elements that it has touched */
-    uint64_t work_max;      /* that it may touch */
-    bool is_read;           /* outside the log: it may find a version by any way */
-    bool is_trial;          /* work_max is less than the command's own limit; ... */
-    bool gave_up;           /* ... and it would touch more: what it answers is void */
-    uint64_t passed;        /* versions that it passed over, not yet counted as work */
-    uint64_t page_bytes;    /* that it has read without counting them as work */
-    uint64_t written_bytes; /* of the versions that it has made */
-    uint64_t written_max;   /* that it may make */
+    uint64_t work;            /* elements that it has touched */
+    uint64_t work_max;        /* that it may touch */
+    bool is_read;             /* outside the log: it may find a version by any way */
+    bool is_trial;            /* work_max is less than the command's own limit; ... */
+    bool gave_up;             /* ... and it would touch more: what it answers is void */
+    uint64_t passed;          /* versions that it passed over, not yet counted as work */
+    uint64_t page_bytes;      /* that it has read without counting them as work */
+    uint64_t written_bytes;   /* of the versions that it has made */
+    uint64_t written_max;     /* that it may make */
+    uint64_t overdrawn_bytes; /* growth by commands with KV_OVERDRAWS; only differences count */
     struct kv_held held;
     struct kv_arena arena; /* memory until the next command */
     struct kv_copies copies;
@@ -296,6 +297,7 @@ struct kv_store_point {
     uint64_t state_hash;
     uint64_t evictions;
     uint64_t made_bytes;
+    uint64_t overdrawn_bytes;
     size_t n_notices;
     uint64_t named_until;
 };

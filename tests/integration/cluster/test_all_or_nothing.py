@@ -63,6 +63,26 @@ def test_commands_of_redis(judge: Judge, redis_cases: of_redis.Cases, is_drawn) 
     judge.conclude(rows.limits_of("lowered"), LIMITS)
 
 
+def test_a_full_store_runs_what_a_full_redis_runs(
+    judge: Judge, redis_cases: of_redis.Cases
+) -> None:
+    assert redis_cases.refused_when_full(lambda: judge.lowered("data-limit", -100_000)) == set()
+
+
+def test_only_those_commands_exceed_the_data_limit_and_only_by_4_mib(judge: Judge) -> None:
+    with judge.node.redis() as client:
+        ask(client, [("set", "large", b"v" * 8 * MIB), ("set", "a", 1), ("set", "b", 1)])
+        with judge.lowered("data-limit", -MIB):
+            for transaction in (
+                [("eval", "redis.call('expire', 'a', 99) redis.call('set', 'c', 1)", 0)],
+                [("multi",), ("expire", "a", 99), ("set", "c", 1), ("exec",)],
+            ):
+                assert b"OOM" in b"".join(ask(client, transaction))
+            assert ask(client, [("ttl", "a"), ("expire", "a", 99)]) == [b":-1\r\n", b":1\r\n"]
+        with judge.lowered("data-limit", -5 * MIB):
+            assert client.call("expire", "b", 99).startswith(b"-OOM")
+
+
 def test_fixed_limits_of_redis(judge: Judge, redis_cases: of_redis.Cases) -> None:
     judge.run(redis_cases.fixed(of_redis.fixed_limits()))
     judge.conclude(refused=rows.limits_of("redis"))

@@ -83,11 +83,11 @@ class Judge:
         self.ask(config_set={"name": name, "value": value})
 
     @contextlib.contextmanager
-    def lowered(self, limit: str) -> Iterator[None]:
+    def lowered(self, limit: str, room_bytes: int = ROOM_BYTES) -> Iterator[None]:
         if limit.startswith("quota"):
             self.ask(quota_set={"quota": {"keys": 1 << 40}})
             (use,) = self.ask(quota_list={}).quota_list.quotas
-            most = {"bytes": use.bytes + ROOM_BYTES} if "bytes" in limit else {"keys": 1}
+            most = {"bytes": use.bytes + room_bytes} if "bytes" in limit else {"keys": 1}
             self.ask(quota_set={"quota": most})
             yield
             self.ask(quota_set={"quota": {}, "remove": True})
@@ -95,7 +95,7 @@ class Judge:
             usual = self.ask(config_get={"name": limit}).config_get.entry.value
             status = self.status()
             live_bytes = status.used_bytes - status.history_bytes
-            value = LOWERED_SETTINGS.get(limit, live_bytes + ROOM_BYTES)
+            value = LOWERED_SETTINGS.get(limit, live_bytes + room_bytes)
             self.configure(limit, value)
             yield
             self.configure(limit, usual)

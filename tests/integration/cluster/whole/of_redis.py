@@ -1,5 +1,6 @@
 """The cases of Redis: each command of the table, and each fixed limit, at each place."""
 
+import contextlib
 import functools
 import os
 import re
@@ -382,6 +383,23 @@ class Cases:
             )
         for server in (self.ours, self.theirs) if command.fill else ():
             server.fill()
+
+    def refused_when_full(self, full: Callable[[], contextlib.AbstractContextManager]) -> set[str]:
+        """Returns the commands that a full Redis runs, and a full kvd does not."""
+        refused = set()
+        for command in commands_of_table(self.ours.connection):
+            keys = self.keys_of(command)
+            for server in self.ours, self.theirs:
+                ask(server.connection, command.fill)
+            if not self.is_in_peer(command, keys):
+                continue
+            _, theirs = self.ask_peer(command, keys, [command.words], "data-limit")
+            with full():
+                ours = answer_of(self.ours.connection, command.name, [command.words])
+            self.restore(self.ours, command, keys)
+            if "OOM" in str(ours.shown) and not theirs.has_error:
+                refused.add(command.words[0])
+        return refused
 
     def with_long_key(self, command: Command) -> Command:
         """Its last key exceeds the lowered key-limit."""
