@@ -92,6 +92,9 @@ class BalancedCluster(Cluster):
         wait_until(lambda: accepts(self.directory / "haproxy.sock") or process.poll() is not None,
                    "HAProxy listens")
         assert process.poll() is None, log.read_text()
+        # Until a node has passed a check, one failed check ends its connections, despite `fall 5`.
+        wait_until(lambda: all(self.row_of(node)["status"] == "UP" for node in self.nodes.values()),
+                   "each node has passed a check")
 
     def row_of(self, node: Node) -> dict[str, str]:
         """Returns HAProxy's statistics of the node."""
