@@ -244,6 +244,8 @@ bool kv_replica_has_room(const struct kv_replica *r);
 bool kv_replica_needs_room(const struct kv_replica *r);
 /* On the leader: can anything be committed? Our log and a majority take entries. */
 bool kv_replica_can_write(const struct kv_replica *r);
+/* Returns the room that a follower reports. It has none while its log waits for a segment. */
+enum kv_room kv_replica_room_for_entries(const struct kv_replica *r);
 void kv_replica_note_room(struct kv_peer *peer, const struct raft_append_entries_result *result);
 /* Turns it into a heartbeat that is true whatever our log holds beyond the commit index: so the
  * leader stays known, hears from us, and learns how much room we have. The caller frees the

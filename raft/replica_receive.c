@@ -267,7 +267,7 @@ void kv_replica_answer_stale(struct kv_replica *r,
                              struct kv_peer *peer,
                              struct raft_message *answer)
 {
-    answer->append_entries_result.capacity = (unsigned short)r->room;
+    answer->append_entries_result.capacity = (unsigned short)kv_replica_room_for_entries(r);
     kv_buf_clear(&r->buf);
     if (kv_peer_encode_raft(&r->buf, answer) == 0) {
         kv_replica_send_buf(r, peer, KV_NET_URGENT);
@@ -294,14 +294,15 @@ void kv_replica_receive_raft(struct kv_replica *r,
         return;
     }
     if (message->type == RAFT_APPEND_ENTRIES) {
+        if (message->append_entries.n_entries > 0 &&
+            kv_replica_room_for_entries(r) == KV_ROOM_NONE) {
+            free_entries(message);
+            kv_replica_refuse_entries(r, &message->append_entries);
+        }
         /* A full log queue: the leader will send again; answering nothing is flow control. */
         if (message->append_entries.n_entries > 0 && !kv_replica_log_takes(r)) {
             free_entries(message);
             return;
-        }
-        if (r->room == KV_ROOM_NONE && message->append_entries.n_entries > 0) {
-            free_entries(message);
-            kv_replica_refuse_entries(r, &message->append_entries);
         }
         /* Two leaders in one term cannot be; if the sender claims it the core must not see it. */
         if (raft_state(&r->raft) == RAFT_LEADER &&

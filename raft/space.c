@@ -195,6 +195,11 @@ bool kv_replica_can_write(const struct kv_replica *r)
     return !kv_wal_is_out_of_room(r->wal) && majority_has(r, KV_ROOM_SHORT, KV_ROOM_TIGHT);
 }
 
+enum kv_room kv_replica_room_for_entries(const struct kv_replica *r)
+{
+    return kv_wal_is_out_of_room(r->wal) ? KV_ROOM_NONE : r->room;
+}
+
 void kv_replica_note_room(struct kv_peer *peer, const struct raft_append_entries_result *result)
 {
     /* Releases before 0.11.0 report a full disk in each answer of guard 1. */

@@ -125,6 +125,41 @@ static void a_cut_of_history_does_not_shrink_a_running_snapshot(void **state)
     assert_int_equal(room_with(1500), KV_ROOM_ENOUGH);
 }
 
+static void append_100_kb(raft_term term)
+{
+    static const char data[100000];
+    const struct kv_wal_entry entry = {term, RAFT_COMMAND, kv_slice_of(data, sizeof data)};
+    const raft_index last = raft_last_index(&rig.replica->raft);
+    const struct raft_append_entries append = {.term = term,
+                                               .prev_log_index = last,
+                                               .prev_log_term =
+                                                   kv_terms_of(&rig.replica->terms, last),
+                                               .n_entries = 1};
+
+    replica_rig_forget(&rig);
+    replica_rig_append(&rig, 2, &append, &entry, 1);
+    replica_rig_settle(&rig);
+}
+
+/* Without an answer the leader would count on its room, and fill the disks of the others. */
+static void a_follower_without_room_for_a_segment_says_so(void **state)
+{
+    const raft_term term = raft_current_term(&rig.replica->raft) + 1;
+    const Kv__PeerMessage *answer;
+
+    (void)state;
+    fake_disk_set_size(rig.disk, fake_disk_used(rig.disk) + 3 * KV_MIB / 4);
+    for (int i = 0; i < 30 && !kv_wal_is_out_of_room(rig.replica->wal); i++) {
+        append_100_kb(term);
+    }
+    assert_true(kv_wal_is_out_of_room(rig.replica->wal));
+    assert_int_not_equal(rig.replica->room, KV_ROOM_NONE);
+    append_100_kb(term);
+    answer = replica_rig_sent(&rig, 2, KV__PEER_MESSAGE__BODY_APPEND_ENTRIES_RESULT);
+    assert_non_null(answer);
+    assert_int_equal(answer->append_entries_result->capacity, KV_ROOM_NONE);
+}
+
 int main(void)
 {
 #define CASE(name) cmocka_unit_test_setup_teardown(name, open_leader, close_healthy_replica)
@@ -136,6 +171,7 @@ int main(void)
         CASE(a_report_ends_with_its_term),
         CASE(a_running_snapshot_may_use_the_reserve),
         CASE(a_cut_of_history_does_not_shrink_a_running_snapshot),
+        CASE(a_follower_without_room_for_a_segment_says_so),
     };
 #undef CASE
 
