@@ -15,12 +15,14 @@ import capped
 import etcdapi
 import pytest
 from dynamo import Dynamo
+from ended import SANITIZE
 from kvcluster import HOST, LONG, MIB, kv
 from memcached import Memcached, memcached_server
 from resp import Resp, ask
 from whole import of_dynamodb, of_etcd, of_kvd, of_memcached, of_redis, rows
 from whole.judge import CHANNEL, LOWERED, NO_LIMIT, Judge
 
+CAP = (4096 if SANITIZE else 512) * MIB  # a sanitizer's own memory is resident too
 SHARE = 1 if LONG else 0.04
 # These have all their cases in each run: a read, a pop, a write and a script.
 ALWAYS = ("lrange @list 0 -1", "lpop @list 99000", "setex new 1000 BIG", "fcall_ro f 1 @zset")
@@ -31,7 +33,7 @@ OF_CLUSTER = of_kvd.of_cluster()
 @pytest.fixture(name="judge")
 def judge_fixture(request, tmp_path) -> Iterator[Judge]:
     """A follower's network threads learn of a setting late, so it gets only the fixed limits."""
-    with capped.Cluster(tmp_path, 512 * MIB, nodes=3 if LONG else 1) as cluster:
+    with capped.Cluster(tmp_path, CAP, nodes=3 if LONG else 1) as cluster:
         is_fixed = LONG and "limits_of" in request.node.name
         node = cluster.followers()[0] if is_fixed else cluster.leader()
         with contextlib.closing(Judge(node)) as judge:
