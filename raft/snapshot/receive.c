@@ -163,12 +163,7 @@ static int create(struct kv_snapshot_receiver *receiver, struct kv_error *ret_er
     if (status != 0) {
         return kv_snapshot_io_error(disk, status, "create", receiver->name, ret_error);
     }
-    status = write_note(receiver, ret_error);
-    if (status != 0) {
-        return status;
-    }
-    status = disk->ops->sync_dir(disk->disk, "snap");
-    return status == 0 ? 0 : fail_io(receiver, status, "sync the name of", ret_error);
+    return write_note(receiver, ret_error);
 }
 
 static int open_part(struct kv_snapshot_receiver *receiver, struct kv_error *ret_error)
@@ -189,7 +184,12 @@ static int open_part(struct kv_snapshot_receiver *receiver, struct kv_error *ret
     if (status == 0 && !receiver->file) {
         status = create(receiver, ret_error);
     }
-    return status;
+    if (status != 0) {
+        return status;
+    }
+    /* Also of a resumed part: an earlier receiver may have ended before this sync. */
+    status = receiver->disk->ops->sync_dir(receiver->disk->disk, "snap");
+    return status == 0 ? 0 : fail_io(receiver, status, "sync the name of", ret_error);
 }
 
 int kv_snapshot_receiver_open(const struct kv_disk *disk,

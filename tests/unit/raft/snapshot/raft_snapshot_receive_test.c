@@ -154,6 +154,30 @@ static void a_transfer_goes_on_where_it_was_synced(void **state)
     transfer_deinit(&transfer);
 }
 
+static void a_part_has_a_durable_name_wherever_its_first_receiver_ended(void **state)
+{
+    struct transfer transfer;
+    int status = -1;
+    uint64_t size;
+
+    (void)state;
+    transfer_init(&transfer);
+    for (uint64_t n_calls = 1; status != 0; n_calls++) {
+        kv_snapshot_receiver_close(transfer.receiver);
+        transfer.receiver = NULL;
+        fake_disk_free(transfer.to);
+        transfer.to = fake_disk_new(2);
+        fake_disk_cut_at(transfer.to, n_calls);
+        status = open_receiver(&transfer);
+        fake_disk_cut_at(transfer.to, 0);
+        fake_disk_close_all(transfer.to);
+        assert_int_equal(open_receiver(&transfer), 0);
+        assert_int_equal(send_until(&transfer, KV_SNAPSHOT_PART_SYNC_BYTES), 0);
+        assert_non_null(fake_disk_durable(transfer.to, PART, &size));
+    }
+    transfer_deinit(&transfer);
+}
+
 static void a_part_with_a_damaged_note_is_begun_anew(void **state)
 {
     struct transfer transfer;
@@ -381,6 +405,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_transfer_gives_the_same_file),
         cmocka_unit_test(a_transfer_goes_on_where_it_was_synced),
+        cmocka_unit_test(a_part_has_a_durable_name_wherever_its_first_receiver_ended),
         cmocka_unit_test(a_part_with_a_damaged_note_is_begun_anew),
         cmocka_unit_test(pieces_come_in_order),
         cmocka_unit_test(a_descriptor_that_lies_is_found_out),
