@@ -261,10 +261,10 @@ def test_commands_and_errors_are_counted(node):
 
 def test_slow_commands_are_latency_events(node):
     with raw(node) as client:
-        client.call("SET", "k", "x" * 3000)
+        client.call("SET", "k", "x" * 11000)  # LCS takes 2 ms at least
         assert decode(client.call("LATENCY", "LATEST")) == []
         client.call("CONFIG", "SET", "latency-monitor-threshold", 1)
-        assert decode(client.call("LCS", "k", "k", "LEN")) == 3000
+        assert decode(client.call("LCS", "k", "k", "LEN")) == 11000
         [[event, at, ms, longest]] = decode(client.call("LATENCY", "LATEST"))
         assert event == b"command" and ms == longest >= 1
         assert decode(client.call("LATENCY", "HISTORY", "command")) == [[at, ms]]
