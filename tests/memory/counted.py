@@ -15,7 +15,7 @@ import struct
 import subprocess
 import tempfile
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 import capped
 import counted_cases
@@ -234,10 +234,15 @@ def send(node: capped.Node, request: Request) -> str:
     return repr(first) if first[:1] in (b"-", b"") else ""
 
 
-def wait_applied(cluster: capped.Cluster) -> None:
+def metrics_of(node: capped.Node) -> dict[str, float]:
+    assert node.is_running(), f"node {node.number} has died:\n{node.last_words()}"
+    return node.metrics()
+
+
+def wait_applied(cluster: capped.Cluster,
+                 read: Callable[[capped.Node], dict[str, float]] = metrics_of) -> None:
     def applied(node: capped.Node) -> float:
-        assert node.is_running(), f"node {node.number} has died:\n{node.last_words()}"
-        return node.metrics()["kvd_raft_applied_index"]
+        return read(node)["kvd_raft_applied_index"]
 
     index = max(map(applied, cluster.nodes.values()))
     wait_until(lambda: min(map(applied, cluster.nodes.values())) >= index, "all have applied")
@@ -256,10 +261,13 @@ def wait_packed(cluster: capped.Cluster) -> None:
     wait_until(is_idle, "the nodes have packed their data", 4 * PATIENCE_S)
 
 
-def sum_of(node: capped.Node, *parts: str) -> float:
-    assert node.is_running(), f"node {node.number} has died:\n{node.last_words()}"
-    metrics = node.metrics()
-    return sum(metrics[f'kvd_memory_bytes{{part="{part}"}}'] for part in parts)
+def rise(samples: list[dict[str, float]], *parts: str) -> float:
+    sums = [sum(sample[part] for part in parts) for sample in samples]
+    return max(sums) - sums[0]
+
+
+def in_mib(sample: dict[str, float]) -> str:
+    return " ".join(f"{part}={value / MIB:.0f}" for part, value in sample.items() if value >= MIB)
 
 
 @dataclasses.dataclass
@@ -288,29 +296,34 @@ def check_growth(cluster: capped.Cluster, entrance: capped.Node, trial: Trial,
     before = [node.memory_bytes() for node in nodes]
     # Packing, cuts of the history and snapshots go on meanwhile. So what the store counts at the
     # end is less than what a request has left, and the largest count is the one to compare with.
-    stored = {node: [sum_of(node, "data", "history")] for node in nodes}
-    passing = {node: [sum_of(node, "slack", "pinned")] for node in nodes}
+    # A follower applies a write after its answer, and the others pack meanwhile.
+    samples: dict[capped.Node, list[dict[str, float]]] = {node: [] for node in nodes}
 
-    def look() -> bool:
-        for node in nodes:
-            stored[node].append(sum_of(node, "data", "history"))
-            passing[node].append(sum_of(node, "slack", "pinned"))
-        return all(answer.done() for answer in answers)
+    def sample(node: capped.Node) -> dict[str, float]:
+        metrics = metrics_of(node)
+        samples[node].append({name.split('"')[1]: value for name, value in metrics.items()
+                              if name.startswith("kvd_memory_bytes{")})
+        return metrics
 
+    def sample_all() -> bool:
+        return all([sample(node) for node in nodes])
+
+    sample_all()
     with concurrent.futures.ThreadPoolExecutor(times) as pool:
         answers = [pool.submit(send, entrance, trial.request) for _ in range(times)]
-        wait_until(look, "the answers", 4 * PATIENCE_S)
-    wait_applied(cluster)
+        wait_until(lambda: sample_all() and all(answer.done() for answer in answers),
+                   "the answers", 4 * PATIENCE_S)
+    wait_applied(cluster, sample)
     peaks = [node.peak_bytes() for node in nodes]
-    look()
+    sample_all()
     for node, peak, resident in zip(nodes, peaks, before):
         grown = peak - resident
-        most = trial.most_bytes(times, max(stored[node]) - stored[node][0])
-        most += max(passing[node]) - passing[node][0]
+        most = trial.most_bytes(times, rise(samples[node], "data", "history"))
+        most += rise(samples[node], "slack", "pinned")
         report = (f"node {node.number}, {times} at node {entrance.number}: from "
                   f"{resident // MIB} MiB by {grown // MIB}, of at most {most // MIB:.0f}")
         print(report)
-        assert grown <= most, report
+        assert grown <= most, "\n".join([report, *dict.fromkeys(map(in_mib, samples[node]))])
     return [answer.result() for answer in answers]
 
 
