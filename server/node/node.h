@@ -144,8 +144,7 @@ struct kv_op {
     bool is_paced;    /* a range with so much credit that it waits for room, as subscriptions do */
     bool is_slow;     /* a long read that has needed more than KV_READ_SLICES_MAX */
     bool skips_turn;  /* a large request that does not begin in the turn in which it came */
-    /* A large MULTI from another node: `request` has no operations. They are decoded when it runs.
-     */
+    /* A long write from another node is decoded when it runs. `request` has an empty Txn. */
     bool is_packed;
     bool is_sent_again; /* so that the log may have it already */
     struct kv_op *next;

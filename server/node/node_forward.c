@@ -18,8 +18,9 @@ enum {
     FORWARD_COMMANDS_MAX = KV_NET_SLICES_MAX, /* a slice each */
     FORWARD_BYTES_MAX = 4 * 1024 * 1024,
     REPLIES_BYTES_FLUSH = 1024 * 1024,
-    /* Of a MULTI that is decoded on arrival, in one turn: 5 ms for the shortest commands. */
+    /* Of a command that is decoded on arrival, in one turn: 5 ms for the shortest operations. */
     DECODED_TXN_BYTES_MAX = 512 * 1024,
+    DECODED_FIELDS_MAX = 65536,
     BY_REDIS_FIELD = 6,
     COMPRESSED_FIELD = 8,
 };
@@ -399,21 +400,40 @@ static bool fits_memory(size_t size)
            (kv_budget_fits_write(size) && kv_budget_pressure() < KV_BUDGET_FLOODED);
 }
 
-/* Finds the field of a transaction from the Redis port that is compressed or long. Its node has
- * bounded its memory. */
-static bool find_large_multi(struct kv_slice request, struct kv_slice *ret_field)
+_Static_assert(DECODED_FIELDS_MAX > 4 * KV_POP_KEYS_MAX, "a command that waits is decoded");
+
+static bool is_slow_to_decode(const struct kv_wire_field *command)
 {
-    struct kv_wire_field field, inner;
+    struct kv_slice rest = command->bytes;
+    struct kv_wire_field field;
+    size_t n = 0;
+
+    if (command->number == KV__REQUEST__COMMAND_TXN) {
+        return rest.size > DECODED_TXN_BYTES_MAX ||
+               (kv_wire_next(&rest, &field) && field.number == COMPRESSED_FIELD);
+    }
+    while (n <= DECODED_FIELDS_MAX && kv_wire_next(&rest, &field)) {
+        n++;
+    }
+    return n > DECODED_FIELDS_MAX;
+}
+
+/* Finds the field of a command that is decoded only when it is applied, where the node can pause.
+ * The node that has sent it has bounded its memory. A leader without room on its disk must know
+ * whether a command only deletes, so it then decodes all but a MULTI. */
+static bool find_packed(struct kv_slice request, bool has_room, struct kv_slice *ret_field)
+{
+    struct kv_wire_field field;
     bool is_by_redis = false;
 
     for (const uint8_t *at = request.data; kv_wire_next(&request, &field); at = request.data) {
-        is_by_redis = is_by_redis || field.number == BY_REDIS_FIELD;
-        if (field.number == KV__REQUEST__COMMAND_TXN && is_by_redis) {
-            struct kv_slice txn = field.bytes;
+        const Kv__Request head = {.command_case = (Kv__Request__CommandCase)field.number};
 
+        is_by_redis = is_by_redis || field.number == BY_REDIS_FIELD;
+        if (kv_command_flags(&head) & KV_IN_TXN) {
             *ret_field = kv_slice_of(at, (size_t)(request.data - at));
-            return txn.size > DECODED_TXN_BYTES_MAX ||
-                   (kv_wire_next(&txn, &inner) && inner.number == COMPRESSED_FIELD);
+            return (has_room || (is_by_redis && field.number == KV__REQUEST__COMMAND_TXN)) &&
+                   is_slow_to_decode(&field);
         }
     }
     return false;
@@ -442,12 +462,14 @@ unpack_without(struct kv_arena *arena, struct kv_slice request, struct kv_slice 
 }
 
 /* Decodes a command into the batch's arena; NULL: it is no request, or there is no memory. */
-static struct remote_op *decode_remote(struct remote_batch *batch, struct kv_slice bytes)
+static struct remote_op *
+decode_remote(const struct kv_node *node, struct remote_batch *batch, struct kv_slice bytes)
 {
     struct remote_op *remote;
     const uint8_t *kept;
-    struct kv_slice txn;
-    const bool stays_packed = bytes.size > KV_NET_LARGE_BYTES && find_large_multi(bytes, &txn);
+    struct kv_slice command;
+    const bool stays_packed = bytes.size > KV_NET_LARGE_BYTES &&
+                              find_packed(bytes, node->replica_status.has_room, &command);
     struct kv_error error;
     bool unknown;
 
@@ -469,7 +491,7 @@ static struct remote_op *decode_remote(struct remote_batch *batch, struct kv_sli
     remote->op.is_packed = stays_packed;
     remote->op.request =
         stays_packed
-            ? unpack_without(&batch->arena, bytes, txn)
+            ? unpack_without(&batch->arena, bytes, command)
             : kv_proto_unpack_in(&batch->arena, &kv__request__descriptor, remote->op.bytes);
     kv_budget_charge(KV_BUDGET_REQUESTS, (int64_t)(batch->arena.used_bytes - batch->charged_bytes));
     batch->charged_bytes = batch->arena.used_bytes;
@@ -482,7 +504,7 @@ static bool submit_remote(struct kv_node *node,
                           struct kv_slice bytes,
                           uint32_t deadline_ms)
 {
-    struct remote_op *remote = decode_remote(batch, bytes);
+    struct remote_op *remote = decode_remote(node, batch, bytes);
     const Kv__Request *request = remote ? remote->op.request : NULL;
     struct remote_batch *own = NULL;
 
@@ -490,7 +512,7 @@ static bool submit_remote(struct kv_node *node,
     if (request && kv_command_waits(request)) {
         own = new_remote_batch(batch->from_id);
         batch = own;
-        remote = own ? decode_remote(own, bytes) : NULL;
+        remote = own ? decode_remote(node, own, bytes) : NULL;
     }
     if (!remote) {
         if (own) {

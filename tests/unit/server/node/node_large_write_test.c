@@ -241,6 +241,65 @@ static void a_large_write_follows_a_repeated_one(void **state)
     kv_arena_deinit(&arena);
 }
 
+/* Sends a deletion of a key and of many more through a follower. Returns whether the leader has
+ * proposed it without decoding it. */
+static bool stays_packed(struct cluster *cluster, size_t n_keys, bool is_in_txn)
+{
+    const unsigned leader = cluster_leader(cluster);
+    const struct kv_node *node = cluster_node(cluster, leader);
+    Kv__KeyRange range = KV__KEY_RANGE__INIT, **ranges = calloc(n_keys, sizeof(Kv__KeyRange *));
+    Kv__Delete command = KV__DELETE__INIT;
+    Kv__Txn txn = KV__TXN__INIT;
+    Kv__Request deletion = KV__REQUEST__INIT, outer = KV__REQUEST__INIT, *then = &deletion;
+    struct cluster_request *request = cluster_put(cluster, leader, "a-long-name", "v");
+    bool is_packed = false;
+    int64_t revision;
+
+    assert_int_equal(cluster_await(cluster, request, 5000), KV__CODE__OK);
+    revision = request->reply->revision;
+    cluster_request_free(request);
+    range.start = (ProtobufCBinaryData){11, (uint8_t *)(uintptr_t) "a-long-name"};
+    range.special = KV__KEY_RANGE__SPECIAL__PREFIX;
+    for (size_t i = 0; i < n_keys; i++) {
+        ranges[i] = &range;
+    }
+    command.n_ranges = n_keys;
+    command.ranges = ranges;
+    deletion.command_case = KV__REQUEST__COMMAND_DELETE;
+    deletion.delete_ = &command;
+    txn.n_then = 1;
+    txn.then = &then;
+    outer.command_case = KV__REQUEST__COMMAND_TXN;
+    outer.txn = &txn;
+    request = cluster_submit(cluster, (leader + 1) % 3, is_in_txn ? &outer : &deletion);
+    for (unsigned i = 0; i < 100000 && !request->done; i++) {
+        const struct kv_op *op = node->lists[KV_OP_PROPOSED].first;
+
+        is_packed |= op && op->is_packed;
+        cluster_run_us(cluster, 50);
+    }
+    assert_int_equal(cluster_await(cluster, request, 0), KV__CODE__OK);
+    assert_int_equal(request->reply->revision, revision + 1);
+    cluster_request_free(request);
+    free(ranges);
+    return is_packed;
+}
+
+/* Decoding on arrival cannot pause, and 300,000 short fields take over 50 ms. */
+static void a_long_forwarded_write_is_decoded_when_it_is_applied(void **state)
+{
+    struct cluster *cluster = new_cluster();
+
+    (void)state;
+    assert_false(stays_packed(cluster, 20000, false));
+    assert_false(stays_packed(cluster, 20000, true));
+    assert_true(stays_packed(cluster, 70000, false));
+    assert_true(stays_packed(cluster, 70000, true));
+    cluster_check_same(cluster);
+    cluster_free(cluster);
+    kv_arena_deinit(&arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -249,6 +308,7 @@ int main(void)
         cmocka_unit_test(large_writes_survive_a_change_of_leader),
         cmocka_unit_test(a_large_write_stays_behind_the_small_one_before_it),
         cmocka_unit_test(a_large_write_follows_a_repeated_one),
+        cmocka_unit_test(a_long_forwarded_write_is_decoded_when_it_is_applied),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
