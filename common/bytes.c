@@ -39,6 +39,20 @@ bool kv_slice_has_prefix(struct kv_slice slice, struct kv_slice prefix)
            (prefix.size == 0 || memcmp(slice.data, prefix.data, prefix.size) == 0);
 }
 
+size_t kv_slice_common_size(struct kv_slice a, struct kv_slice b)
+{
+    const size_t limit = a.size < b.size ? a.size : b.size;
+    size_t n = 0;
+
+    while (n + sizeof(uint64_t) <= limit && kv_get_u64(a.data + n) == kv_get_u64(b.data + n)) {
+        n += sizeof(uint64_t);
+    }
+    while (n < limit && a.data[n] == b.data[n]) {
+        n++;
+    }
+    return n;
+}
+
 void kv_buf_init(struct kv_buf *buf, size_t max_size)
 {
     KV_ASSERT(max_size > 0);

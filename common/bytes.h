@@ -26,6 +26,8 @@ static inline struct kv_slice kv_slice_after(struct kv_slice slice, size_t size)
 int kv_slice_compare(struct kv_slice a, struct kv_slice b);
 bool kv_slice_equal(struct kv_slice a, struct kv_slice b);
 bool kv_slice_has_prefix(struct kv_slice slice, struct kv_slice prefix);
+/* Returns the size of the longest common prefix. */
+size_t kv_slice_common_size(struct kv_slice a, struct kv_slice b);
 
 /* Growable bytes. data is owned by the buffer and moves when it grows. */
 struct kv_buf {

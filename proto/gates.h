@@ -17,6 +17,8 @@ enum kv_since {
     KV_SINCE_GATED_CALLS = 12,
     /* A limit that Redis lacks ends a whole MULTI, with nothing changed. */
     KV_SINCE_WHOLE_MULTI = 13,
+    /* Quiet and protected keys keep their history, and holds may last an hour. */
+    KV_SINCE_QUIET_HISTORY = 13,
     /* A large write spans log entries. */
     KV_SINCE_STAGED_WRITES = 13,
     /* The allowance counts the memory that a deletion really takes. */

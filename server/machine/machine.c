@@ -48,6 +48,7 @@ int kv_machine_begin(struct kv_machine *machine,
     }
     machine->is_first_entry = machine->applied_index == 0;
     machine->applied_index = index;
+    kv_retention_begin_entry(machine, cluster_time_ms);
     if (cluster_time_ms > machine->cluster_time_ms) {
         machine->cluster_time_ms = cluster_time_ms;
     }

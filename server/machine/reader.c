@@ -68,9 +68,12 @@ int kv_machine_reader_open(struct kv_machine *machine,
 {
     struct kv_machine_reader *reader = calloc(1, sizeof *reader);
     const struct kv_store *store = &machine->store;
-    struct kv_zones zones;
+    struct kv_zones zones = {0};
+    struct kv_patterns patterns;
 
-    if (!reader || kv_zones_copy(&store->past.zones, &zones) != 0) {
+    if (!reader || kv_zones_copy(&store->past.zones, &zones) != 0 ||
+        kv_patterns_copy(&store->past.patterns, &patterns) != 0) {
+        kv_zones_deinit(&zones);
         free(reader);
         return KV_NO_MEMORY;
     }
@@ -99,7 +102,8 @@ int kv_machine_reader_open(struct kv_machine *machine,
         .history = view_of(&store->history),
         .past = {.has_classes = store->past.has_classes,
                  .archive = {view_of(&store->past.archive.events), reader->archive.view},
-                 .zones = zones},
+                 .zones = zones,
+                 .patterns = patterns},
         .revision = store->revision,
         .state_hash = store->state_hash,
     };
@@ -183,6 +187,7 @@ void kv_machine_reader_close(struct kv_machine *machine, struct kv_machine_reade
     }
     kv_past_keep_lowest(&machine->store.past, reader->machine.store.past.needed_revision);
     kv_zones_deinit(&reader->machine.store.past.zones);
+    kv_patterns_deinit(&reader->machine.store.past.patterns);
     free(reader->machine.store.history.marks);
     free(reader->machine.store.past.archive.events.marks);
     kv_tree_unpin(&machine->store.past.archive.index, &reader->archive);

@@ -22,6 +22,7 @@ struct kv_api {
     const char *off_message; /* for a client whose first bytes are for it, while it is off */
     bool is_unlisted;        /* ports-file names its port only while it is on */
     bool is_home_only; /* its clients cannot route: with shards they get home keys on shard 1 */
+    bool has_brief_watches; /* none is resumed much later, so none leaves a hold on history */
 
     /* --- how clients reach it --- */
     /* The first API of a server has the main port. Another one gets the connections of that port

@@ -53,6 +53,7 @@ static KV_INLINE void fill_request(struct kv_net_request *request,
     request->op.follows_leader = conn->protocol->follows_leader;
     request->op.is_one_of_many = conn->n_requests - conn->n_subscriptions >= KV_OVERLOAD_SHARE_MIN;
     request->op.is_home_only = conn->api->is_home_only;
+    request->op.is_brief_watch = conn->api->has_brief_watches;
     request->op.gate = decoded->gate;
     request->op.deadline_ns = deadline_ns(conn->thread->now_ns, decoded->request, decoded->cls);
 }

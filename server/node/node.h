@@ -119,6 +119,7 @@ struct kv_op {
     bool follows_leader;
     bool is_one_of_many; /* part of a long pipeline: it may not use the queue's reserve */
     bool is_home_only;   /* as in struct kv_api */
+    bool is_brief_watch; /* likewise */
     /* For clients of redis (push.h). */
     uint8_t listens;   /* of a Subscribe: enum kv_listening */
     bool may_skip_log; /* of a transient Publish: its client needs no revision */

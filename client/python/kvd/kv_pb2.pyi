@@ -1298,10 +1298,12 @@ class Hint(_message.Message):
     def __init__(self, leader_address: _Optional[str] = ..., leader_id: _Optional[int] = ..., oldest_revision: _Optional[int] = ..., newest_revision: _Optional[int] = ..., limit: _Optional[str] = ..., limit_value: _Optional[int] = ..., operation: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., missing: _Optional[_Union[Missing, str]] = ..., oldest_start_revision: _Optional[int] = ..., key: _Optional[bytes] = ..., group: _Optional[bytes] = ..., hll_fault: _Optional[_Union[HllFault, str]] = ..., slot: _Optional[int] = ..., shard: _Optional[int] = ..., json_error: _Optional[str] = ..., json_line: _Optional[int] = ..., json_column: _Optional[int] = ...) -> None: ...
 
 class HistoryHold(_message.Message):
-    __slots__ = ["revision"]
+    __slots__ = ["lasts_ms", "revision"]
+    LASTS_MS_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
+    lasts_ms: int
     revision: int
-    def __init__(self, revision: _Optional[int] = ...) -> None: ...
+    def __init__(self, revision: _Optional[int] = ..., lasts_ms: _Optional[int] = ...) -> None: ...
 
 class HllAdd(_message.Message):
     __slots__ = ["elements", "key"]

@@ -273,6 +273,7 @@ static void on_closed(uv_handle_t *handle)
 
 const struct kv_api kv_api_admin = {
     .name = "http",
+    .has_brief_watches = true,
     .protocol = &kv_protocol_http,
     .route = &kv_http_port_route,
     .thread_bytes = sizeof(struct kv_console_thread),

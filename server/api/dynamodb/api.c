@@ -175,6 +175,7 @@ const struct kv_api kv_api_dynamodb = {
     .name = "dynamodb",
     .is_on = is_on,
     .is_home_only = true,
+    .has_brief_watches = true,
     .off_message = "this is HTTP, and the option protocols lacks etcd and dynamodb",
     .route = &kv_dynamo_route,
     .server_bytes = sizeof(struct kv_dynamo_shared),

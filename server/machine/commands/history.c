@@ -1,4 +1,5 @@
 /* Commands on history: compaction, holds, dates, and the versions of a key. */
+#include "common/math/min_max.h"
 #include "server/machine/commands/command.h"
 #include "server/machine/commands/past.h"
 #include "server/machine/state/retention.h"
@@ -119,14 +120,19 @@ int kv_run_history_hold(struct kv_machine *machine,
                         const Kv__Request *request,
                         struct kv_answer *answer)
 {
+    const Kv__HistoryHold *hold = request->history_hold;
+    const int64_t now_ms = machine->cluster_time_ms;
     struct kv_store *store = &machine->store;
 
     (void)answer;
-    if (request->history_hold->revision <= store->revision) {
-        kv_holds_add(&store->past.holds,
-                     request->history_hold->revision,
-                     machine->cluster_time_ms,
-                     store->history.base_revision);
+    if (hold->revision > store->revision) {
+        return 0;
+    }
+    if (hold->lasts_ms > 0) {
+        kv_past_hold(
+            store, hold->revision, now_ms, (int64_t)kv_min_u64(hold->lasts_ms, KV_HOLD_WATCHER_MS));
+    } else {
+        kv_holds_add(&store->past.holds, hold->revision, now_ms, store->history.base_revision);
     }
     return 0;
 }

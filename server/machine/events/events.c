@@ -321,24 +321,6 @@ void kv_machine_read_events(struct kv_machine *machine,
 
 /* ---------------------------------------------------------------- before the history */
 
-/* Returns a prefix of all keys in the range. */
-static struct kv_slice common_prefix(const struct kv_event_query *query)
-{
-    const struct kv_slice start = query->start;
-    const struct kv_slice end = query->has_end ? query->end : kv_slice_of(NULL, 0);
-    size_t n = 0;
-
-    if (query->is_key) {
-        return start;
-    }
-    while (n < start.size && n < end.size && start.data[n] == end.data[n]) {
-        n++;
-    }
-    /* The end of a prefix is that prefix with its last byte raised. */
-    n += n < start.size && n + 1 == end.size && start.data[n] + 1 == end.data[n];
-    return kv_slice_of(start.data, n);
-}
-
 /* The keys of a range at the end of a gap. */
 struct gap {
     bool has_keys;
@@ -418,6 +400,7 @@ bool kv_machine_read_gap(struct kv_machine *machine,
                          struct kv_buf *buf)
 {
     const struct kv_deletions *deletions = &machine->store.deletions;
+    const struct kv_key_span span = kv_event_query_span(query);
     struct gap gap = {0};
 
     kv_copies_reset(&machine->store.copies);
@@ -427,7 +410,7 @@ bool kv_machine_read_gap(struct kv_machine *machine,
     }
     /* A single key that has outlived the gap needs no other proof. */
     if (!(query->is_key && gap.has_keys) &&
-        !kv_deletions_none_since(deletions, common_prefix(query), revision)) {
+        !kv_deletions_none_since(deletions, kv_span_prefix(&span), revision)) {
         return false;
     }
     return !gap.put || add_put(machine, query, gap.put, buf);

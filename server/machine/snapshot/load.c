@@ -97,6 +97,10 @@ static size_t fixed_size_of(enum kv_item_kind kind)
         return KV_ITEM_PAST_FIXED;
     case KV_ITEM_ZONE:
         return KV_ITEM_ZONE_FIXED;
+    case KV_ITEM_QUIET:
+        return KV_ITEM_QUIET_FIXED;
+    case KV_ITEM_PATTERN:
+        return KV_ITEM_PATTERN_FIXED;
     case KV_ITEM_DROPPED:
         return KV_ITEM_DROPPED_FIXED;
     case KV_ITEM_ARCHIVED:
@@ -139,7 +143,7 @@ static size_t fixed_size_of(enum kv_item_kind kind)
 
 static bool is_known(unsigned kind)
 {
-    return (kind >= KV_ITEM_HEAD && kind <= KV_ITEM_ARCHIVE_MARKS) ||
+    return (kind >= KV_ITEM_HEAD && kind <= KV_ITEM_PATTERN) ||
            (kind >= KV_ITEM_SESSIONS && kind <= KV_ITEM_STAGING) || kind == KV_ITEM_LEASES ||
            (kind >= KV_ITEM_TOPICS && kind <= KV_ITEM_SUBSCRIBERS) ||
            (kind >= KV_ITEM_DROPPED && kind <= KV_ITEM_ARCHIVED) || kind == KV_ITEM_CHANGE ||
@@ -498,6 +502,8 @@ load_item(struct kv_machine_loader *loader, const struct kv_item *item, struct k
     case KV_ITEM_PAST:
     case KV_ITEM_ZONE:
     case KV_ITEM_ARCHIVE_MARKS:
+    case KV_ITEM_QUIET:
+    case KV_ITEM_PATTERN:
     case KV_ITEM_DROPPED:
     case KV_ITEM_ARCHIVED:
         return kv_loader_past(loader, item, ret_error);

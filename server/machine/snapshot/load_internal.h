@@ -88,7 +88,7 @@ int kv_loader_new_version(const struct kv_machine_loader *loader,
                           const struct kv_item *item,
                           struct kv_record **ret_record,
                           struct kv_error *ret_error) KV_MUST_CHECK;
-/* load_past.c: the kinds from MARKS to ARCHIVE_MARKS, DROPPED and ARCHIVED. */
+/* load_past.c: the kinds from MARKS to PATTERN, DROPPED and ARCHIVED. */
 int kv_loader_past(struct kv_machine_loader *loader,
                    const struct kv_item *item,
                    struct kv_error *ret_error);

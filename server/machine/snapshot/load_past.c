@@ -1,10 +1,12 @@
-/* Loads what a snapshot knows of the past beside its changes: marks, deletions, holds, zones and
- * the archive. */
+/* Loads what a snapshot knows of the past beside its changes: marks, deletions, holds, zones,
+ * patterns and the archive. */
+#include "common/math/min_max.h"
 #include "server/machine/snapshot/load_internal.h"
 #include "server/machine/state/retention.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 static int
 corrupt(const struct kv_machine_loader *loader, struct kv_error *ret_error, const char *what)
@@ -156,6 +158,63 @@ load_zone(struct kv_machine_loader *loader, const struct kv_item *item, struct k
     return 0;
 }
 
+static int
+load_quiet(struct kv_machine_loader *loader, const struct kv_item *item, struct kv_error *ret_error)
+{
+    struct kv_store *store = &loader->machine->store;
+    struct kv_past *past = &store->past;
+    const size_t n = item->value.size / KV_ITEM_LASTING_HOLD_BYTES;
+    bool is_sound = kv_machine_has(loader->machine, KV_SINCE_QUIET_HISTORY) &&
+                    !kv_patterns_are_used(&past->patterns) && item->key.size == 0 &&
+                    item->value.size % KV_ITEM_LASTING_HOLD_BYTES == 0 &&
+                    n <= KV_LASTING_HOLDS_MAX && kv_item_number(item, 0) >= KV_REVISION_FIRST &&
+                    kv_item_number(item, 0) <= (uint64_t)store->revision &&
+                    kv_item_number(item, 1) <= 1;
+
+    for (unsigned i = 0; is_sound && i < (KV_ITEM_QUIET_FIXED + item->value.size) / 8; i++) {
+        is_sound = kv_item_number(item, i) <= KV_LOADER_NUMBER_MAX;
+    }
+    if (!is_sound) {
+        return corrupt(loader, ret_error, "the counts or holds of the quiet history");
+    }
+    past->patterns.revision = (int64_t)kv_item_number(item, 0);
+    past->patterns.has_news = kv_item_number(item, 1);
+    past->quiet = (struct kv_quiet){
+        kv_item_number(item, 2), kv_item_number(item, 3), (int64_t)kv_item_number(item, 4)};
+    past->unmarked_revision = store->revision;
+    for (past->lasting.n = 0; past->lasting.n < n; past->lasting.n++) {
+        const uint8_t *p = item->value.data + past->lasting.n * KV_ITEM_LASTING_HOLD_BYTES;
+
+        past->lasting.all[past->lasting.n] = (struct kv_lasting_hold){
+            (int64_t)kv_get_u64(p), (int64_t)kv_get_u64(p + 8), (int64_t)kv_get_u64(p + 16)};
+    }
+    return 0;
+}
+
+static int load_pattern(struct kv_machine_loader *loader,
+                        const struct kv_item *item,
+                        struct kv_error *ret_error)
+{
+    struct kv_store *store = &loader->machine->store;
+    struct kv_patterns *patterns = &store->past.patterns;
+    struct kv_pattern pattern = {.revision = (int64_t)kv_item_number(item, 0),
+                                 .bytes = kv_item_number(item, 1),
+                                 .state = (uint8_t)item->type,
+                                 .style = (uint8_t)kv_item_number(item, 2),
+                                 .size =
+                                     (uint8_t)kv_min_size(item->key.size, sizeof pattern.prefix)};
+
+    memcpy(pattern.prefix, item->key.data, pattern.size);
+    if (!kv_patterns_are_used(patterns) || kv_item_number(item, 0) > (uint64_t)store->revision ||
+        pattern.state > KV_PATTERN_ACTIVE ||
+        (pattern.state == KV_PATTERN_CHOSEN && !patterns->has_news) ||
+        pattern.style != kv_item_number(item, 2) || pattern.size != item->key.size ||
+        item->value.size > 0 || !kv_patterns_restore(patterns, &pattern)) {
+        return corrupt(loader, ret_error, "a pattern of busy keys is damaged, or out of order");
+    }
+    return 0;
+}
+
 /* ---------------------------------------------------------------- the archive */
 
 static int load_dropped(struct kv_machine_loader *loader,
@@ -184,6 +243,7 @@ static struct kv_record *new_event(struct kv_store *store, const struct kv_item 
     event->tombstone = (flags & KV_ARCHIVED_TOMBSTONE) != 0;
     event->expired = (flags & KV_ARCHIVED_EXPIRED) != 0;
     event->superseded = (flags & KV_ARCHIVED_SUPERSEDED) != 0;
+    event->is_short = (flags & KV_ARCHIVED_SHORT) != 0;
     return event;
 }
 
@@ -211,8 +271,12 @@ static bool do_flags_fit(const struct kv_machine_loader *loader,
                is_tombstone = flags & KV_ARCHIVED_TOMBSTONE;
     const struct kv_sum *sum;
 
+    if ((flags & KV_ARCHIVED_SHORT) && !kv_patterns_are_used(&store->past.patterns)) {
+        return false;
+    }
     if (!older) {
-        return (flags & ~(uint64_t)(KV_ARCHIVED_ELEMENT | KV_ARCHIVED_SUPERSEDED)) == 0 &&
+        return (flags & ~(uint64_t)(KV_ARCHIVED_ELEMENT | KV_ARCHIVED_SUPERSEDED |
+                                    KV_ARCHIVED_SHORT)) == 0 &&
                item->key.size >= (is_element ? KV_COLLECTION_ID_BYTES : 1) &&
                item->key.size <= (is_element ? KV_COLLECTION_ID_BYTES + KV_ELEMENT_BYTES_MAX
                                              : KV_LONG_KEY_BYTES_MAX);
@@ -284,6 +348,10 @@ int kv_loader_past(struct kv_machine_loader *loader,
         return load_past(loader, item, ret_error);
     case KV_ITEM_ZONE:
         return load_zone(loader, item, ret_error);
+    case KV_ITEM_QUIET:
+        return load_quiet(loader, item, ret_error);
+    case KV_ITEM_PATTERN:
+        return load_pattern(loader, item, ret_error);
     case KV_ITEM_DROPPED:
         return load_dropped(loader, item, ret_error);
     case KV_ITEM_ARCHIVED:

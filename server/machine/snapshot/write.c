@@ -412,6 +412,10 @@ static bool next_item(struct kv_machine_view *view, struct item *item)
         return kv_view_past_item(view, item);
     case STEP_ZONES:
         return kv_view_zone_item(view, item);
+    case STEP_QUIET:
+        return kv_view_quiet_item(view, item);
+    case STEP_PATTERNS:
+        return kv_view_pattern_item(view, item);
     case STEP_DROPPED:
         return kv_view_dropped_item(view, item);
     case STEP_ARCHIVED:

@@ -20,6 +20,8 @@ enum step {
     STEP_PAST,
     STEP_ZONES,
     STEP_ARCHIVE_MARKS,
+    STEP_QUIET,
+    STEP_PATTERNS,
     STEP_SESSIONS,
     STEP_SESSION,
     STEP_WAITERS,
@@ -57,7 +59,10 @@ struct kv_view_past {
     int64_t oldest_revision, base_revision; /* of the archive; 0: it is not used */
     struct kv_history_reader events, next;  /* all of the archive, and where the reader is */
     struct kv_zones zones;
+    struct kv_patterns patterns;
+    struct kv_quiet quiet;
     struct kv_holds holds;
+    struct kv_lasting_holds lasting;
     int64_t undated_until_ms;
 };
 
@@ -135,7 +140,7 @@ static inline void put_fixed(struct item *item, uint64_t number)
 void kv_view_set_value(struct item *item, const struct kv_record *record);
 /* Tells whether the view has the elements of the collection. The base is written. */
 bool kv_view_has_collection(const struct kv_machine_view *view, uint64_t id);
-/* Copies the marks and zones. KV_NO_MEMORY. */
+/* Copies the marks, zones and patterns. KV_NO_MEMORY. */
 int kv_view_past_init(struct kv_view_past *past, const struct kv_store *store) KV_MUST_CHECK;
 void kv_view_past_deinit(struct kv_view_past *past);
 
@@ -143,6 +148,8 @@ void kv_view_past_deinit(struct kv_view_past *past);
 bool kv_view_marks_item(const struct kv_machine_view *view, struct item *item);
 bool kv_view_past_item(const struct kv_machine_view *view, struct item *item);
 bool kv_view_zone_item(const struct kv_machine_view *view, struct item *item);
+bool kv_view_quiet_item(const struct kv_machine_view *view, struct item *item);
+bool kv_view_pattern_item(const struct kv_machine_view *view, struct item *item);
 bool kv_view_dropped_item(struct kv_machine_view *view, struct item *item);
 bool kv_view_archived_item(struct kv_machine_view *view, struct item *item);
 bool kv_view_base_item(struct kv_machine_view *view, struct item *item);

@@ -1,4 +1,4 @@
-/* The items of a view's marks, holds, zones and archive. */
+/* The items of a view's marks, holds, zones, patterns and archive. */
 #include "common/math/min_max.h"
 #include "server/machine/snapshot/write_internal.h"
 #include "server/machine/state/retention.h"
@@ -21,7 +21,9 @@ int kv_view_past_init(struct kv_view_past *past, const struct kv_store *store)
 {
     const struct kv_machine_history *archived = &store->past.archive.events;
 
+    past->quiet = store->past.quiet;
     past->holds = store->past.holds;
+    past->lasting = store->past.lasting;
     past->undated_until_ms = store->past.undated_until_ms;
     if (kv_archive_is_used(&store->past.archive)) {
         past->oldest_revision = archived->oldest_revision;
@@ -31,7 +33,8 @@ int kv_view_past_init(struct kv_view_past *past, const struct kv_store *store)
             return KV_NO_MEMORY;
         }
     }
-    return copy_log(&store->history, &past->history)
+    return copy_log(&store->history, &past->history) &&
+                   kv_patterns_copy(&store->past.patterns, &past->patterns) == 0
                ? kv_zones_copy(&store->past.zones, &past->zones)
                : KV_NO_MEMORY;
 }
@@ -41,6 +44,7 @@ void kv_view_past_deinit(struct kv_view_past *past)
     free(past->history.marks);
     free(past->archive.marks);
     kv_zones_deinit(&past->zones);
+    kv_patterns_deinit(&past->patterns);
 }
 
 static bool has_past(const struct kv_machine_view *view)
@@ -107,6 +111,48 @@ bool kv_view_zone_item(const struct kv_machine_view *view, struct item *item)
     return true;
 }
 
+bool kv_view_quiet_item(const struct kv_machine_view *view, struct item *item)
+{
+    const struct kv_view_past *past = &view->past;
+
+    _Static_assert((size_t)KV_LASTING_HOLDS_MAX * KV_ITEM_LASTING_HOLD_BYTES <= sizeof item->marks,
+                   "they fit");
+    item->kind = KV_ITEM_QUIET;
+    put_fixed(item, (uint64_t)past->patterns.revision);
+    put_fixed(item, past->patterns.has_news);
+    put_fixed(item, past->quiet.measured_bytes);
+    put_fixed(item, past->quiet.new_bytes);
+    put_fixed(item, (uint64_t)past->quiet.waits_until_ms);
+    for (size_t i = 0; i < past->lasting.n; i++) {
+        uint8_t *p = item->marks + i * KV_ITEM_LASTING_HOLD_BYTES;
+
+        kv_put_u64(p, (uint64_t)past->lasting.all[i].until_ms);
+        kv_put_u64(p + 8, (uint64_t)past->lasting.all[i].first);
+        kv_put_u64(p + 16, (uint64_t)past->lasting.all[i].last);
+    }
+    item->value = kv_slice_of(item->marks, past->lasting.n * KV_ITEM_LASTING_HOLD_BYTES);
+    /* The revision is 0 in a view without the past. */
+    return view->at == 0 && view->version >= KV_SINCE_QUIET_HISTORY &&
+           kv_patterns_are_used(&past->patterns) && past->patterns.revision != 0;
+}
+
+bool kv_view_pattern_item(const struct kv_machine_view *view, struct item *item)
+{
+    const struct kv_pattern *pattern;
+
+    if (view->at == view->past.patterns.n) {
+        return false;
+    }
+    pattern = &view->past.patterns.all[view->at];
+    item->kind = KV_ITEM_PATTERN;
+    item->type = pattern->state;
+    item->key = kv_pattern_prefix(pattern);
+    put_fixed(item, (uint64_t)pattern->revision);
+    put_fixed(item, pattern->bytes);
+    put_fixed(item, pattern->style);
+    return true;
+}
+
 bool kv_view_dropped_item(struct kv_machine_view *view, struct item *item)
 {
     const struct kv_record *event;
@@ -159,6 +205,7 @@ bool kv_view_archived_item(struct kv_machine_view *view, struct item *item)
                          (event->drops ? KV_ARCHIVED_DROPS : 0) |
                          (kv_record_has_expired(event) ? KV_ARCHIVED_EXPIRED : 0) |
                          (event->superseded ? KV_ARCHIVED_SUPERSEDED : 0) |
+                         (event->is_short ? KV_ARCHIVED_SHORT : 0) |
                          (is_kept(view, event) ? KV_ARCHIVED_KEPT : 0)));
     put_fixed(item, older ? (uint64_t)older->mod_revision : 0);
     put_fixed(item, older ? (uint64_t)older->create_revision : 0);

@@ -166,11 +166,13 @@ evict_key(struct kv_machine *machine, const struct candidate *victim, struct dem
                                                          : kv_machine_key_bytes(machine, record);
     struct kv_store *store = &machine->store;
     const bool is_checked = store->cover.is_checked;
+    const uint64_t deleted_bytes = store->past.deleted_bytes;
 
     /* The command that needs the room needs no right to the key. */
     store->cover.is_checked = false;
     kv_store_delete(store, kv_record_key(record));
     store->cover.is_checked = is_checked;
+    store->past.deleted_bytes = deleted_bytes;
     store->cache.evictions++;
     store->cache.evicted_use = (int64_t)(victim->last_use / 2);
     demand->amount -= freed < demand->amount ? freed : demand->amount;

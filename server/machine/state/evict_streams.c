@@ -271,6 +271,7 @@ void kv_machine_evict_streams(struct kv_machine *machine, uint64_t needed_bytes)
     struct kv_store *store = &machine->store;
     const enum kv_writer writer = store->writer;
     const bool is_checked = store->cover.is_checked;
+    const uint64_t deleted_bytes = store->past.deleted_bytes;
 
     if (needed_bytes == 0 || kv_machine_evictable_stream_bytes(machine) < needed_bytes) {
         return;
@@ -281,4 +282,5 @@ void kv_machine_evict_streams(struct kv_machine *machine, uint64_t needed_bytes)
     evict(machine, needed_bytes);
     store->cover.is_checked = is_checked;
     store->writer = writer;
+    store->past.deleted_bytes = deleted_bytes;
 }

@@ -7,6 +7,7 @@
 #include "common/reached.h"
 #include "proto/needs.h"
 #include "server/machine/state/allowance.h"
+#include "server/machine/state/retention.h"
 #include "server/machine/state/walk.h"
 #include "server/machine/store/bounds.h"
 #include "server/machine/store/shards/shards.h"
@@ -113,6 +114,7 @@ bool kv_flush_run(struct kv_machine *machine, const Kv__Delete *command)
         if (!command->only_asks && kv_walk_count(store, command->ranges[i]) > 0) {
             KV_REACHED("flush-gradual");
             list_range(store, &bounds);
+            kv_retention_hold_deletion(machine);
             machine->has_backlog = true;
         }
         for (size_t at = 0; at < store->flushed.n; at++) {

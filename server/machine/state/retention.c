@@ -5,12 +5,16 @@
 #include "common/reached.h"
 #include "server/machine/state/internal.h"
 #include "server/machine/store/bounds.h"
+#include "server/machine/store/past/choice.h"
 #include "server/machine/store/shards/moves.h"
 
 enum {
     SHORT_SHARE = 8,             /* of the live data */
     LONG_BYTES_MIN = 4 * KV_MIB, /* at the data limit, against short events */
     SPARED_MS = 1100,            /* a second after the last event of a mark */
+    QUIET_ROOM_SHARE = 16,       /* of the room, which long events leave to quiet ones */
+    QUIET_LEAST_SHARE = 256,     /* of short_bytes_min: with a smaller budget nothing is quiet */
+    MEASURE_SHARE = 16,          /* of a budget: quiet writes between two measurements */
 };
 
 void kv_retention_follow_setting(struct kv_machine *machine)
@@ -21,6 +25,34 @@ void kv_retention_follow_setting(struct kv_machine *machine)
     store->past.has_classes = machine->settings.short_history != KV_SHORT_HISTORY_OFF;
     if (store->past.has_classes && !was_on) {
         kv_zones_rebuild(store);
+    }
+}
+
+void kv_retention_begin_entry(struct kv_machine *machine, int64_t cluster_time_ms)
+{
+    struct kv_store *store = &machine->store;
+
+    if (store->past.patterns.n > 0) {
+        const int64_t n_periods = cluster_time_ms / KV_PATTERN_PERIOD_MS -
+                                  machine->cluster_time_ms / KV_PATTERN_PERIOD_MS;
+
+        if (n_periods > 0) {
+            kv_patterns_end_periods(
+                &store->past.patterns, n_periods, store->revision, kv_store_long_base(store));
+        }
+    } else if (!kv_patterns_are_used(&store->past.patterns) &&
+               kv_machine_has(machine, KV_SINCE_QUIET_HISTORY)) {
+        kv_past_use_patterns(store);
+    }
+}
+
+void kv_retention_hold_deletion(struct kv_machine *machine)
+{
+    struct kv_store *store = &machine->store;
+
+    if (store->past.has_classes && kv_machine_has(machine, KV_SINCE_QUIET_HISTORY)) {
+        KV_REACHED("deletion-held");
+        kv_past_hold(store, store->revision, machine->cluster_time_ms, KV_HOLD_DELETION_MS);
     }
 }
 
@@ -38,7 +70,7 @@ int64_t kv_retention_date(const struct kv_machine *machine)
 static uint64_t long_bytes(const struct kv_store *store)
 {
     return kv_store_history_bytes(store) + kv_store_oldest_bytes(store) -
-           kv_store_short_bytes(store);
+           kv_store_short_bytes(store) - kv_store_quiet_bytes(store);
 }
 
 static uint64_t short_budget(const struct kv_machine *machine)
@@ -47,21 +79,47 @@ static uint64_t short_budget(const struct kv_machine *machine)
                       kv_machine_live_bytes(machine) / SHORT_SHARE);
 }
 
+/* Quiet events get half of the room that long ones leave. */
+static uint64_t quiet_budget(const struct kv_machine *machine, uint64_t room_bytes)
+{
+    const uint64_t half = (room_bytes - kv_min_u64(room_bytes, long_bytes(&machine->store))) / 2;
+    const uint64_t least = (room_bytes - kv_min_u64(room_bytes, LONG_BYTES_MIN)) / QUIET_ROOM_SHARE;
+    const uint64_t budget =
+        kv_min_u64(kv_min_u64(short_budget(machine), machine->settings.history_bytes),
+                   kv_max_u64(half, least));
+
+    return budget < machine->store.past.short_bytes_min / QUIET_LEAST_SHARE ? 0 : budget;
+}
+
+/* The margin is for events that come between two measurements. */
+static bool has_too_much_quiet(const struct kv_machine *machine, uint64_t room_bytes)
+{
+    const uint64_t bytes = kv_store_quiet_bytes(&machine->store);
+
+    return bytes > 0 && bytes - bytes / 8 > quiet_budget(machine, room_bytes);
+}
+
+static int64_t later(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
 int64_t kv_retention_due_ms(const struct kv_machine *machine)
 {
     const struct kv_store *store = &machine->store;
     const struct kv_history_mark *mark = kv_history_first_mark(&store->history);
-    int64_t held_ms;
+    const int64_t base = store->history.base_revision;
+    int64_t revision;
 
     if (kv_store_short_bytes(store) <= machine->store.past.short_bytes_min ||
         !store->past.has_classes || kv_store_short_bytes(store) <= short_budget(machine) ||
         kv_moves_is_source(store)) {
         return INT64_MAX;
     }
-    held_ms = kv_holds_end_ms(&store->past.holds,
-                              mark ? mark->revision : store->history.oldest_revision,
-                              store->history.base_revision);
-    return mark && mark->time_ms + SPARED_MS > held_ms ? mark->time_ms + SPARED_MS : held_ms;
+    revision = mark ? mark->revision : store->history.oldest_revision;
+    return later(later(mark ? mark->time_ms + SPARED_MS : 0, store->past.quiet.waits_until_ms),
+                 later(kv_holds_end_ms(&store->past.holds, revision, base),
+                       kv_lasting_holds_end_ms(&store->past.lasting, revision, base)));
 }
 
 /* ---------------------------------------------------------------- cutting */
@@ -78,7 +136,50 @@ static bool is_too_old(const struct kv_machine *machine, const struct kv_history
            (uint64_t)(machine->cluster_time_ms - mark->time_ms) > machine->settings.history_age_ms;
 }
 
-enum cut { CUT_NOTHING, CUT_LONG, CUT_SHORT };
+/* Makes ranges busy if the quiet ones may be over their budget. Without a budget, all keys are busy
+ * up to the revision. Returns whether the patterns have changed. */
+static bool limit_quiet(struct kv_machine *machine, uint64_t room_bytes, int64_t revision)
+{
+    struct kv_store *store = &machine->store;
+    const struct kv_quiet *quiet = &store->past.quiet;
+    const uint64_t budget = quiet_budget(machine, room_bytes);
+
+    if (revision <= store->past.patterns.revision && kv_store_quiet_bytes(store) == 0) {
+        return false;
+    }
+    if (budget == 0) {
+        store->past.patterns.revision = later(store->past.patterns.revision, revision);
+        kv_archive_settle(store, true);
+        return false;
+    }
+    /* A measurement walks all events. */
+    return (has_too_much_quiet(machine, room_bytes) ||
+            (quiet->measured_bytes + quiet->new_bytes > budget &&
+             quiet->new_bytes > kv_max_u64(budget, kv_store_short_bytes(store)) / MEASURE_SHARE)) &&
+           kv_choose_busy_ranges(store, budget);
+}
+
+/* Cuts the first mark of the history, and returns the work. If it `may_wait` and a range has become
+ * busy, it first gives the nodes a second to propose holds. At most half of the time is for that.
+ */
+static uint64_t cut_short(struct kv_machine *machine, uint64_t room_bytes, bool may_wait)
+{
+    struct kv_store *store = &machine->store;
+    const struct kv_history_mark *mark = kv_history_first_mark(&store->history);
+
+    if (limit_quiet(machine, room_bytes, mark ? mark->revision : store->history.oldest_revision) &&
+        may_wait && machine->cluster_time_ms >= store->past.quiet.waits_until_ms + SPARED_MS) {
+        store->past.quiet.waits_until_ms = machine->cluster_time_ms + SPARED_MS;
+        return 0;
+    }
+    KV_REACHED("short-history-cut");
+    if (has_too_much_quiet(machine, room_bytes)) {
+        kv_archive_settle(store, true);
+    }
+    return kv_archive_advance(store);
+}
+
+enum cut { CUT_NOTHING, CUT_LONG, CUT_SHORT, CUT_QUIET };
 
 /* Decides by the limits that neither a hold nor the last second may exceed. */
 static enum cut choose_cut(struct kv_machine *machine, uint64_t room_bytes)
@@ -87,12 +188,19 @@ static enum cut choose_cut(struct kv_machine *machine, uint64_t room_bytes)
     const struct kv_history_mark *mark = kv_history_first_mark(oldest_log(store));
     const uint64_t most = machine->settings.history_bytes;
     const uint64_t n_short = kv_store_short_bytes(store), n_long = long_bytes(store);
+    const uint64_t n_quiet = kv_store_quiet_bytes(store);
 
     if (mark && (is_too_old(machine, mark) || n_long > most)) {
         return CUT_LONG;
     }
-    if (n_short + n_long > room_bytes) {
-        if (n_short > 0 && (n_short >= n_long || n_long <= LONG_BYTES_MIN) &&
+    if (n_quiet > most && has_too_much_quiet(machine, room_bytes)) {
+        return CUT_QUIET;
+    }
+    if (n_short + n_quiet + n_long > room_bytes) {
+        if (has_too_much_quiet(machine, room_bytes) && !kv_moves_is_source(store)) {
+            return CUT_QUIET;
+        }
+        if (n_short > 0 && (n_short + n_quiet >= n_long || n_long <= LONG_BYTES_MIN) &&
             !kv_moves_is_source(store)) {
             return CUT_SHORT;
         }
@@ -116,10 +224,12 @@ static void cut(struct kv_machine *machine, uint64_t room_bytes, uint64_t work_m
             kv_past_compact(store,
                             kv_history_first_mark(oldest_log(store))->revision,
                             kv_machine_keeps_oldest_events(machine));
+        } else if (choice == CUT_QUIET) {
+            (void)limit_quiet(machine, room_bytes, store->history.base_revision);
+            kv_archive_settle(store, true);
         } else if (choice == CUT_SHORT ||
                    (work < work_max && kv_retention_due_ms(machine) <= machine->cluster_time_ms)) {
-            KV_REACHED("short-history-cut");
-            work += kv_archive_advance(store);
+            work += cut_short(machine, room_bytes, choice != CUT_SHORT);
         } else {
             return;
         }
@@ -160,7 +270,7 @@ void kv_retention_cut_short(struct kv_machine *machine, int64_t revision)
         if (mark && mark->revision > revision) {
             return;
         }
-        (void)kv_archive_advance(store);
+        (void)cut_short(machine, kv_machine_history_room(machine), false);
     }
 }
 
@@ -203,6 +313,20 @@ bool kv_machine_wants_holds(const struct kv_machine *machine)
 bool kv_machine_is_open(const struct kv_machine *machine, const struct kv_key_span *span)
 {
     return kv_past_is_open(&machine->store, span);
+}
+
+bool kv_machine_is_busy(const struct kv_machine *machine, const struct kv_key_span *span)
+{
+    return kv_past_is_busy(&machine->store, span);
+}
+
+bool kv_machine_holds_for(const struct kv_machine *machine, int64_t revision, uint64_t ms)
+{
+    const struct kv_store *store = &machine->store;
+
+    return kv_lasting_holds_end_ms(
+               &store->past.lasting, revision + 1, store->history.base_revision) >=
+           machine->cluster_time_ms + (int64_t)ms;
 }
 
 int64_t kv_machine_held_revision(const struct kv_machine *machine)

@@ -13,8 +13,14 @@ struct kv_machine;
 
 enum { KV_SHORT_HISTORY_VERSION = 12 }; /* short-history and holds exist, and marks have dates */
 
+enum { KV_MASS_DELETION_BYTES = 1 << 20 };
+
 /* Takes up a change of the setting short-history. */
 void kv_retention_follow_setting(struct kv_machine *machine);
+/* Begins an entry of this time, before the machine has it. */
+void kv_retention_begin_entry(struct kv_machine *machine, int64_t cluster_time_ms);
+/* Holds the present revision, after which a command deletes more than KV_MASS_DELETION_BYTES. */
+void kv_retention_hold_deletion(struct kv_machine *machine);
 /* Ends an entry: marks its revisions, and cuts what is over a limit. */
 void kv_retention_end_entry(struct kv_machine *machine);
 /* Cuts history until the data limit has so many bytes free. Does nothing if the entry has changed
@@ -41,8 +47,11 @@ struct kv_machine_floor kv_machine_floor_of_range(const struct kv_machine *machi
                                                   const Kv__KeyRange *range);
 /* Tells whether short history has more than half of its budget, so that readers need holds. */
 bool kv_machine_wants_holds(const struct kv_machine *machine);
-/* Tells whether the short budget can raise the floor of the span. */
+/* As kv_past_is_open() and kv_past_is_busy(). */
 bool kv_machine_is_open(const struct kv_machine *machine, const struct kv_key_span *span);
+bool kv_machine_is_busy(const struct kv_machine *machine, const struct kv_key_span *span);
+/* Tells whether a lasting hold keeps the revision for so long. */
+bool kv_machine_holds_for(const struct kv_machine *machine, int64_t revision, uint64_t ms);
 /* Returns the lowest revision that is held, or INT64_MAX. */
 int64_t kv_machine_held_revision(const struct kv_machine *machine);
 /* Returns the lowest revision that reads have needed from open zones since the last call, or 0. */

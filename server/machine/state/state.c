@@ -4,6 +4,7 @@
 #include "server/machine/script/engine.h"
 #include "server/machine/state/flush.h"
 #include "server/machine/state/internal.h"
+#include "server/machine/state/retention.h"
 #include "server/machine/store/shards/moves.h"
 
 #include <stdlib.h>
@@ -168,6 +169,10 @@ KV_INLINE void kv_machine_count_revision(struct kv_machine *machine)
         if (kv_tree_count(&machine->store.cache.uses) > 0) {
             kv_cache_forget_changed(&machine->store);
         }
+        if (machine->store.past.deleted_bytes > KV_MASS_DELETION_BYTES) {
+            kv_retention_hold_deletion(machine);
+        }
+        machine->store.past.deleted_bytes = machine->store.past.element_bytes = 0;
         machine->store.revision++;
         machine->store.changed = false;
         machine->entry_changed = true;

@@ -32,6 +32,19 @@ void kv_history_init(struct kv_machine_history *history,
                                            .marks_max = KV_HISTORY_MARKS_MAX};
 }
 
+void kv_history_init_like(struct kv_machine_history *history,
+                          const struct kv_machine_history *other)
+{
+    *history = (struct kv_machine_history){.keys = other->keys,
+                                           .elements = other->elements,
+                                           .chunk_bits = other->chunk_bits,
+                                           .oldest_revision = other->oldest_revision,
+                                           .base_revision = other->base_revision,
+                                           .oldest_unix_ms = other->oldest_unix_ms,
+                                           .is_archive = other->is_archive,
+                                           .marks_max = other->marks_max};
+}
+
 /* Each chunk but the last has so many. */
 static size_t chunk_events(const struct kv_machine_history *history)
 {
@@ -57,14 +70,25 @@ void kv_history_deinit(struct kv_machine_history *history)
 }
 
 /* A tombstone is counted with the event that made it, a value with the event that replaced it. */
+static uint64_t logged_cost(const struct kv_record *record, const struct kv_record *older)
+{
+    return EVENT_COST + (record->tombstone ? kv_record_cost(record) : 0) +
+           (older && !older->tombstone ? kv_record_cost(older) : 0) +
+           (record->drops ? kv_record_large(older).bytes : 0);
+}
+
+/* The copy of the event has neither value nor life. */
+uint64_t kv_archived_cost(const struct kv_record *record, const struct kv_record *older)
+{
+    return logged_cost(record, older) + ARCHIVED_COST + kv_record_cost(record) -
+           record->value_size - kv_record_life_bytes(record);
+}
+
 static uint64_t event_cost(const struct kv_machine_history *history,
                            const struct kv_record *record,
                            const struct kv_record *older)
 {
-    return EVENT_COST + (history->is_archive ? ARCHIVED_COST + kv_record_cost(record) : 0) +
-           (record->tombstone ? kv_record_cost(record) : 0) +
-           (older && !older->tombstone ? kv_record_cost(older) : 0) +
-           (record->drops ? kv_record_large(older).bytes : 0);
+    return history->is_archive ? kv_archived_cost(record, older) : logged_cost(record, older);
 }
 
 static KV_APART void index_chunk(struct kv_machine_history *history, struct kv_history_chunk *chunk)
@@ -163,6 +187,7 @@ static void thin_marks(struct kv_machine_history *history)
             mark.bytes += next->bytes;
             mark.short_bytes += next->short_bytes;
             mark.versions += next->versions;
+            mark.has_quiet |= next->has_quiet;
         }
         *mark_at(history, n++) = mark;
     }
@@ -175,6 +200,8 @@ static void take_new(struct kv_machine_history *history, struct kv_history_mark 
     mark->bytes += history->new_bytes;
     mark->short_bytes += history->new_short_bytes;
     mark->versions += history->new_versions;
+    mark->has_quiet |= history->has_new_quiet;
+    history->has_new_quiet = false;
     history->new_bytes = 0;
     history->new_short_bytes = 0;
     history->new_versions = 0;

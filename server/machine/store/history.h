@@ -23,6 +23,7 @@ struct kv_history_mark {
     uint64_t bytes;
     uint64_t short_bytes; /* of these */
     uint64_t versions;
+    bool has_quiet; /* not of the state; see struct kv_past */
 };
 
 struct kv_machine_history {
@@ -58,6 +59,7 @@ struct kv_machine_history {
     int64_t oldest_unix_ms;        /* the oldest revision was made by then; 0: unknown */
     int64_t entry_unix_ms;         /* the date of the revisions after the newest mark; 0: unknown */
     bool is_archive;               /* past/archive.h */
+    bool has_new_quiet;            /* has_quiet of the events behind the newest mark */
     struct kv_history_mark *marks; /* ring */
     size_t marks_capacity;
     size_t marks_first;
@@ -68,6 +70,11 @@ struct kv_machine_history {
 void kv_history_init(struct kv_machine_history *history,
                      struct kv_tree *keys,
                      struct kv_tree *elements);
+/* Begins an empty log with the oldest revision and the options of another. */
+void kv_history_init_like(struct kv_machine_history *history,
+                          const struct kv_machine_history *other);
+/* Returns what the event costs in the archive. `older` may be NULL. */
+uint64_t kv_archived_cost(const struct kv_record *record, const struct kv_record *older);
 /* Records belong to the tree; only the bookkeeping goes. */
 void kv_history_deinit(struct kv_machine_history *history);
 /* Notes a change; record->older, if any, is now superseded. A KV_RECORD_NAME becomes history's. */
@@ -96,7 +103,7 @@ int64_t kv_history_oldest_start(const struct kv_machine_history *history);
 int64_t kv_history_first_revision(const struct kv_machine_history *history);
 /* Tells whether there is an event that no read can see any more. */
 bool kv_history_has_dead(const struct kv_machine_history *history);
-/* Takes out the oldest such event. Returns its record or series; NULL: it has nothing to free. */
+/* Takes out the oldest event. Returns its record or series; NULL: it has nothing to free. */
 struct kv_record *kv_history_take_dead(struct kv_machine_history *history);
 
 /* Packing, while no pin is held and no command runs. The last chunk is never packed. */

@@ -40,9 +40,10 @@ static void reclaim_event(struct kv_store *store, struct kv_record *record)
 {
     struct kv_tree *tree = record->is_element ? &store->elements : &store->tree;
     /* Then the tombstone and the dropped elements stay, for reads of the archive. */
-    const bool is_archived = (record->drops || record->tombstone) &&
-                             record->mod_revision > kv_store_long_base(store) &&
-                             !kv_event_is_short(record, record->older);
+    const bool is_archived =
+        (record->drops || record->tombstone) && record->mod_revision > kv_store_long_base(store) &&
+        (!kv_event_is_short(record, record->older) ||
+         (kv_store_quiet_bytes(store) > 0 && kv_archive_has_short(&store->past.archive, record)));
 
     if (record->drops && !is_archived) {
         push_dropped(&store->dropped, kv_record_large(record->older).id);
@@ -55,11 +56,11 @@ static void reclaim_event(struct kv_store *store, struct kv_record *record)
     }
 }
 
-/* Frees an archived event, and what reclaim_event() has left for it. */
-static void reclaim_archived(struct kv_store *store, struct kv_record *event)
+void kv_store_reclaim_archived(struct kv_store *store, struct kv_record *event)
 {
     struct kv_tree *tree = event->is_element ? &store->elements : &store->tree;
-    struct kv_record *kept = event->tombstone ? kv_tree_find(tree, kv_record_key(event)) : NULL;
+    struct kv_record *kept =
+        event->tombstone && !event->superseded ? kv_tree_find(tree, kv_record_key(event)) : NULL;
 
     if (event->drops) {
         push_dropped(&store->dropped, kv_record_large(event->older).id);
@@ -82,7 +83,7 @@ static bool reclaim_archive(struct kv_store *store, size_t n)
     for (; n > 0 && kv_history_has_dead(events) &&
            kv_history_first_revision(events) < kv_history_first_revision(&store->history);
          n--) {
-        reclaim_archived(store, kv_history_take_dead(events));
+        kv_store_reclaim_archived(store, kv_history_take_dead(events));
         kv_copies_rewind(&store->copies, mark);
         kv_fiber_step();
     }
@@ -154,6 +155,12 @@ static bool reclaim_history(struct kv_store *store, size_t n)
         n -= done;
     }
     return true;
+}
+
+void kv_store_reclaim_events(struct kv_store *store)
+{
+    (void)reclaim_history(store, SIZE_MAX);
+    (void)reclaim_archive(store, SIZE_MAX / 2);
 }
 
 /* Frees up to `most` elements of a collection that ended. Returns how many. */

@@ -31,6 +31,7 @@ void kv_store_save(const struct kv_store *store, struct kv_store_point *ret_poin
     ret_point->evictions = store->cache.evictions;
     ret_point->made_bytes = store->held.made_bytes;
     ret_point->overdrawn_bytes = store->overdrawn_bytes;
+    ret_point->deleted_bytes = store->past.deleted_bytes;
     ret_point->n_notices = store->notices.n;
     ret_point->named_until = store->notices.named_until;
 }
@@ -78,6 +79,8 @@ void kv_store_restore(struct kv_store *store, const struct kv_store_point *point
     store->cache.evictions = point->evictions;
     store->held.made_bytes = point->made_bytes;
     store->overdrawn_bytes = point->overdrawn_bytes;
+    store->past.deleted_bytes = point->deleted_bytes;
+    store->past.element_bytes = 0;
     store->notices.n = point->n_notices;
     store->notices.named_until = point->named_until;
 }

@@ -298,14 +298,16 @@ static void put_version(struct kv_store *store, struct kv_record *record)
 }
 
 /* Gives a new version its class, and notes its event in the zones. A tombstone inherits the class,
- * and a version without a writer keeps that of its life. */
-static void classify(struct kv_store *store, struct kv_record *record)
+ * and a version without a writer keeps that of its life. Returns whether the event is short. */
+static bool classify(struct kv_store *store, struct kv_record *record)
 {
     if (!store->past.has_classes) {
         record->is_short = 0;
-        return;
+        return false;
     }
-    if (record->tombstone) {
+    if (kv_store_keeps_long(store, kv_record_key(record))) {
+        record->is_short = 0;
+    } else if (record->tombstone) {
         record->is_short = record->older && kv_record_is_short(record->older);
     } else {
         record->is_short = store->writer == KV_WRITER_NONE ? kv_record_is_short(record)
@@ -313,9 +315,21 @@ static void classify(struct kv_store *store, struct kv_record *record)
     }
     if (kv_event_is_short(record, record->older)) {
         kv_zones_stamp(store, kv_record_key(record), record->mod_revision);
-    } else {
-        kv_zones_close(store, kv_record_key(record));
+        return true;
     }
+    kv_zones_close(store, kv_record_key(record));
+    return false;
+}
+
+/* Returns what the change deletes: the key, or elements of its large collection. */
+static uint64_t deleted_bytes(const struct kv_record *record)
+{
+    const struct kv_record *older = record->older;
+    const uint64_t before = kv_record_data_bytes(older), after = kv_record_data_bytes(record);
+
+    return record->tombstone                                                ? before
+           : kv_record_has_same_collection(older, record) && before > after ? before - after
+                                                                            : 0;
 }
 
 static void count_version(struct kv_store *store, struct kv_record *record, bool keeps_collection)
@@ -367,15 +381,31 @@ static void count_version(struct kv_store *store, struct kv_record *record, bool
 
 static KV_FLAT void commit(struct kv_store *store, struct kv_record *record, bool keeps_collection)
 {
+    bool is_short;
+
     put_version(store, record);
-    classify(store, record);
+    is_short = classify(store, record);
     count_version(store, record, keeps_collection);
+    if (!is_short) {
+        return;
+    }
+    kv_past_count_short(store, record);
+    if ((record->tombstone || record->is_large) && record->older && !keeps_collection &&
+        store->writer != KV_WRITER_NONE) {
+        store->past.deleted_bytes += deleted_bytes(record);
+    }
 }
 
 /* A large collection leaves this key. Short events of its new key may cut the elements that earlier
- * revisions of this one have. */
-static void note_departure(struct kv_store *store, const struct kv_record *record)
+ * revisions of this one have. Unless it `is_lossy`, that key is quiet for now. */
+static void note_departure(struct kv_store *store, const struct kv_record *record, bool is_lossy)
 {
+    struct kv_patterns *patterns = &store->past.patterns;
+
+    if (record->is_large && is_lossy &&
+        !kv_patterns_have(patterns, kv_record_key(record), store->revision + 1)) {
+        patterns->has_news = true;
+    }
     /* Without classes, kv_zones_rebuild() finds the event, unless short events let it be archived.
      */
     if (record->is_large && (store->past.has_classes || kv_store_short_bytes(store) > 0)) {
@@ -417,7 +447,10 @@ void kv_store_rename(struct kv_store *store, const struct kv_record *record, str
 
     commit(store, new_tombstone(store, kv_record_key(record)), true);
     commit(store, renamed, false);
-    note_departure(store, record);
+    note_departure(store,
+                   record,
+                   record->is_large &&
+                       kv_patterns_have(&store->past.patterns, to, store->revision + 1));
 }
 
 void kv_store_exchange(struct kv_store *store, const struct kv_record *a, const struct kv_record *b)
@@ -426,8 +459,8 @@ void kv_store_exchange(struct kv_store *store, const struct kv_record *a, const 
 
     commit(store, kv_store_begin_copy(store, a, kv_record_key(b), &life_of_a), true);
     commit(store, kv_store_begin_copy(store, b, kv_record_key(a), &life_of_b), true);
-    note_departure(store, a);
-    note_departure(store, b);
+    note_departure(store, a, true);
+    note_departure(store, b, true);
 }
 
 void kv_store_reload(struct kv_store *store, struct kv_record *record, bool drops)

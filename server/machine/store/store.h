@@ -175,10 +175,15 @@ static inline uint64_t kv_store_oldest_bytes(const struct kv_store *store)
 {
     return store->history.oldest_bytes + store->past.archive.events.oldest_bytes;
 }
-/* Returns the part of short events in the two sums above. */
+/* Returns the part of short events in the two sums above, without the archived ones. */
 static inline uint64_t kv_store_short_bytes(const struct kv_store *store)
 {
     return store->history.short_bytes + store->history.oldest_short_bytes;
+}
+/* Returns the part of the archived ones. */
+static inline uint64_t kv_store_quiet_bytes(const struct kv_store *store)
+{
+    return store->past.archive.events.short_bytes + store->past.archive.events.oldest_short_bytes;
 }
 /* Returns the number of replaced values that reads can see. */
 static inline uint64_t kv_store_versions(const struct kv_store *store)
@@ -204,8 +209,9 @@ kv_store_record_at(struct kv_store *store, const struct kv_record *newest, int64
 static inline bool kv_store_is_dead(const struct kv_store *store, const struct kv_record *record)
 {
     return record->tombstone &&
-           record->mod_revision <=
-               (record->is_short ? store->history.oldest_revision : kv_store_long_oldest(store));
+           (record->mod_revision <= kv_store_long_oldest(store) ||
+            (record->is_short && record->mod_revision <= store->history.oldest_revision &&
+             !kv_archive_has_short(&store->past.archive, record)));
 }
 /* The present state is that of the revision; within a transaction that has changed something it is
  * not. */
@@ -261,6 +267,12 @@ struct kv_record *kv_store_begin_copy(struct kv_store *store,
                                       const struct kv_record *record,
                                       struct kv_slice key,
                                       const struct kv_life *life);
+/* Tells whether the key's new versions are long, whoever writes them. */
+static inline bool kv_store_keeps_long(const struct kv_store *store, struct kv_slice key)
+{
+    return kv_protected_has(&store->cache.protected, key) &&
+           kv_patterns_are_used(&store->past.patterns);
+}
 /* A record that has a version keeps it, and its create revision. */
 void kv_store_commit(struct kv_store *store, struct kv_record *record);
 /* Counts a new version of a key or element for the running command. */
@@ -298,6 +310,7 @@ struct kv_store_point {
     uint64_t evictions;
     uint64_t made_bytes;
     uint64_t overdrawn_bytes;
+    uint64_t deleted_bytes;
     size_t n_notices;
     uint64_t named_until;
 };
@@ -314,5 +327,9 @@ static inline bool kv_store_is_halted(const struct kv_store *store)
 void kv_dropped_deinit(struct kv_dropped *dropped);
 /* Frees a bounded number of records that no read can see. True: there are more. */
 bool kv_store_reclaim(struct kv_store *store, size_t n);
+/* Frees all such events of the history and of the archive. */
+void kv_store_reclaim_events(struct kv_store *store);
+/* Frees an event that has left the archive, and the tombstone or elements that stayed for it. */
+void kv_store_reclaim_archived(struct kv_store *store, struct kv_record *event);
 
 #endif

@@ -242,7 +242,8 @@ static bool is_change_short(const struct kv_collection *collection)
 
     return store->past.has_classes && store->writer != KV_WRITER_OTHER &&
            (collection->life.is_short || collection->life.by_redis ||
-            (collection->has_new_id && store->writer != KV_WRITER_NONE));
+            (collection->has_new_id && store->writer != KV_WRITER_NONE)) &&
+           !kv_store_keeps_long(store, collection->key);
 }
 
 KV_FLAT const struct kv_record *kv_element_commit(struct kv_collection *collection,
@@ -270,6 +271,7 @@ KV_FLAT const struct kv_record *kv_element_commit(struct kv_collection *collecti
         kv_deadlines_add(store, record);
     }
     kv_history_note(&store->history, record);
+    store->past.element_bytes += record->is_short ? kv_archived_cost(record, older) : 0;
     kv_store_count_version(store, record);
     collection->changed = true;
     /* The key's record follows with the commit; a command that fails before is taken back. */

@@ -1,7 +1,12 @@
-/* Holds on short history, for this node's watches and for its reads of the last minute
- * (docs/internals/history/classes.md). A hold that fails is proposed again with the next look. */
+/* Holds on short history, for this node's watches, for those that have ended in the last hour, and
+ * for its reads of the last minute (docs/internals/history/classes.md). A hold that fails is
+ * proposed again with the next look. */
+#include "common/math/min_max.h"
 #include "common/reached.h"
 #include "server/node/node_internal.h"
+
+#include <stdlib.h>
+#include <string.h>
 
 /* Far below the second of short history that is always kept. */
 enum { LOOK_MS = 100 };
@@ -28,16 +33,17 @@ void kv_hold_note_reads(struct kv_node *node)
     }
 }
 
-static bool is_open(const struct kv_node *node, const struct kv_watch *watch)
+/* A watch that is behind may lose events as soon as its range becomes busy. A live one has them. */
+static bool needs_hold(const struct kv_node *node, const struct kv_watch *watch, bool is_live)
 {
     const struct kv_key_span span = kv_event_query_span(&watch->group->query);
 
-    return kv_machine_is_open(node->machine, &span);
+    return (is_live ? kv_machine_is_busy : kv_machine_is_open)(node->machine, &span);
 }
 
 void kv_hold_note_watch(struct kv_node *node, const struct kv_watch *watch, int64_t revision)
 {
-    if (revision < kv_machine_revision(node->machine) && is_open(node, watch)) {
+    if (revision < kv_machine_revision(node->machine) && needs_hold(node, watch, false)) {
         note_need(node, revision);
     }
 }
@@ -54,7 +60,8 @@ static int64_t lower_for(const struct kv_node *node, enum kv_op_state state, int
         if (state == KV_OP_LIVE && lowest <= newest) {
             break;
         }
-        if (needed < lowest && sub->kind->floor && is_open(node, (const struct kv_watch *)sub)) {
+        if (needed < lowest && sub->kind->floor &&
+            needs_hold(node, (const struct kv_watch *)sub, state == KV_OP_LIVE)) {
             /* A watch that still reads the archive needs all that the history has. */
             lowest = needed > base ? needed : base;
         }
@@ -75,6 +82,131 @@ static int64_t lowest_needed(const struct kv_node *node, uint64_t now_ms)
     return lowest;
 }
 
+/* ---------------------------------------------------------------- watches that have ended */
+
+static struct kv_key_span span_of(const struct kv_gone_watch *gone)
+{
+    return (struct kv_key_span){kv_slice_of(gone->start, gone->start_size),
+                                kv_slice_of(gone->end, gone->end_size),
+                                gone->has_end,
+                                gone->is_key};
+}
+
+/* If the watch's range is busy, the lasting hold takes its place. One that is compacted needs none.
+ */
+static void hold_if_busy(struct kv_node *node, struct kv_gone_watch *gone)
+{
+    struct kv_hold_proposer *holds = &node->watches.holds;
+    const struct kv_key_span span = span_of(gone);
+
+    if (!kv_machine_is_busy(node->machine, &span)) {
+        return;
+    }
+    if (kv_machine_floor_of(node->machine, &span).start_revision <= gone->revision + 1) {
+        if (holds->lasting_until_ms == 0 || gone->revision < holds->lasting_revision) {
+            holds->lasting_revision = gone->revision;
+        }
+        holds->lasting_until_ms = kv_max_u64(holds->lasting_until_ms, gone->until_ms);
+    }
+    gone->until_ms = 0;
+}
+
+static uint8_t copy_bound(uint8_t to[KV_PATTERN_KEY_BYTES + 1], struct kv_slice bound)
+{
+    const size_t size = kv_min_size(bound.size, KV_PATTERN_KEY_BYTES + 1);
+
+    if (size > 0) {
+        memcpy(to, bound.data, size);
+    }
+    return (uint8_t)size;
+}
+
+/* A new watch takes the place of the oldest one, unless only that one has seen short writes. */
+static void remember(struct kv_hold_proposer *holds, const struct kv_gone_watch *gone)
+{
+    struct kv_gone_watch *place;
+
+    if (!holds->gone) {
+        holds->gone = calloc(KV_GONE_WATCHES_MAX, sizeof *holds->gone);
+    }
+    place = holds->gone ? &holds->gone[holds->n_gone++ % KV_GONE_WATCHES_MAX] : NULL;
+    if (place && (gone->was_open || !place->was_open ||
+                  place->until_ms + KV_HOLD_WATCHER_MS < gone->until_ms)) {
+        *place = *gone;
+    }
+}
+
+void kv_hold_note_gone(struct kv_node *node, const struct kv_watch *watch)
+{
+    const struct kv_key_span span = kv_event_query_span(&watch->group->query);
+    struct kv_gone_watch gone;
+
+    if (!watch->sub.begun || watch->is_brief || node->stopping ||
+        !kv_machine_has(node->machine, KV_SINCE_QUIET_HISTORY)) {
+        return;
+    }
+    gone = (struct kv_gone_watch){
+        .revision = watch->sub.next_revision - 1,
+        .until_ms = kv_node_now_ns(node) / 1000000 + KV_HOLD_WATCHER_MS,
+        .has_end = span.has_end,
+        .is_key = span.is_key,
+        .was_open = kv_machine_is_open(node->machine, &span),
+    };
+    if (gone.revision > kv_machine_revision(node->machine)) {
+        gone.revision = kv_machine_revision(node->machine);
+    }
+    gone.start_size = copy_bound(gone.start, span.start);
+    gone.end_size = copy_bound(gone.end, span.has_end ? span.end : kv_slice_of(NULL, 0));
+    hold_if_busy(node, &gone);
+    if (gone.until_ms != 0) {
+        remember(&node->watches.holds, &gone);
+    }
+}
+
+/* Fills in the lasting hold that the machine lacks. False: there is none. */
+static bool find_lasting(struct kv_node *node, uint64_t now_ms, Kv__HistoryHold *hold)
+{
+    struct kv_hold_proposer *holds = &node->watches.holds;
+    int64_t revision;
+
+    for (size_t i = 0; holds->gone && i < kv_min_size(holds->n_gone, KV_GONE_WATCHES_MAX); i++) {
+        if (holds->gone[i].until_ms > now_ms) {
+            hold_if_busy(node, &holds->gone[i]);
+        }
+    }
+    revision = holds->lasting_revision > base_of(node) ? holds->lasting_revision : base_of(node);
+    if (holds->lasting_until_ms <= now_ms ||
+        kv_machine_holds_for(node->machine, revision, holds->lasting_until_ms - now_ms)) {
+        holds->lasting_until_ms = 0;
+        return false;
+    }
+    hold->revision = revision;
+    hold->lasts_ms = (uint32_t)(holds->lasting_until_ms - now_ms);
+    return true;
+}
+
+/* ---------------------------------------------------------------- proposing */
+
+/* Fills in the plain hold that is due. False: there is none. */
+static bool find_plain(struct kv_node *node, uint64_t now_ms, Kv__HistoryHold *hold)
+{
+    struct kv_hold_proposer *holds = &node->watches.holds;
+    const int64_t revision = lowest_needed(node, now_ms);
+
+    /* A cluster without writes gets no entries for watches that have all events. */
+    if (revision == INT64_MAX ||
+        (revision >= holds->proposed_at &&
+         holds->proposed_at == kv_machine_revision(node->machine)) ||
+        (revision >= kv_machine_held_revision(node->machine) &&
+         now_ms < holds->proposed_ms + KV_HOLD_SLOT_MS)) {
+        return false;
+    }
+    holds->proposed_ms = now_ms;
+    holds->proposed_at = kv_machine_revision(node->machine);
+    hold->revision = revision;
+    return true;
+}
+
 /* Sets no timer: only entries cut history, and each of them causes a turn on every node. */
 void kv_hold_turn(struct kv_node *node)
 {
@@ -92,18 +224,10 @@ void kv_hold_turn(struct kv_node *node)
         return;
     }
     holds->looked_ms = now_ms;
-    hold.revision = lowest_needed(node, now_ms);
-    /* A cluster without writes gets no entries for watches that have all events. */
-    if (hold.revision == INT64_MAX ||
-        (hold.revision >= holds->proposed_at &&
-         holds->proposed_at == kv_machine_revision(node->machine)) ||
-        (hold.revision >= kv_machine_held_revision(node->machine) &&
-         now_ms < holds->proposed_ms + KV_HOLD_SLOT_MS)) {
+    if (!find_plain(node, now_ms, &hold) && !find_lasting(node, now_ms, &hold)) {
         return;
     }
     KV_REACHED("history-held");
-    holds->proposed_ms = now_ms;
-    holds->proposed_at = kv_machine_revision(node->machine);
     request.command_case = KV__REQUEST__COMMAND_HISTORY_HOLD;
     request.history_hold = &hold;
     (void)kv_node_report(node, &node->reads.report, &request);

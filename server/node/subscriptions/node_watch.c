@@ -62,6 +62,7 @@ void kv_watches_deinit(struct kv_watches *watches)
         kv_buf_deinit(&watches->forms[i]);
     }
     kv_buf_deinit(&watches->piece);
+    free(watches->holds.gone);
     kv_watch_index_deinit(&watches->index);
 }
 
@@ -219,6 +220,7 @@ static void free_watch(struct kv_node *node, struct kv_subscription *sub)
     struct kv_watch *watch = (struct kv_watch *)sub;
     struct kv_watch_group *group = watch->group;
 
+    kv_hold_note_gone(node, watch);
     node->watches.n--;
     if (--group->n_watches == 0 && !group->pending) {
         remove_group(node, group);
@@ -280,6 +282,7 @@ struct kv_subscription *kv_watch_new(struct kv_node *node, struct kv_op *op)
     node->watches.n++;
     kv_subscription_init(&watch->sub, &watch_kind, op, request->progress_ms);
     watch->sub.next_revision = request->start_revision;
+    watch->is_brief = op->is_brief_watch;
     watch->sub.skips_idle = request->skip_idle;
     return &watch->sub;
 }

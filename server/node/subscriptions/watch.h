@@ -5,6 +5,7 @@
 #define KV_NODE_WATCH_H
 
 #include "server/machine/store/past/holds.h"
+#include "server/machine/store/past/patterns.h"
 #include "server/node/subscriptions/subscription.h"
 #include "server/node/subscriptions/watch_index.h"
 
@@ -13,6 +14,7 @@ struct kv_watch {
     struct kv_watch_group *group;
     struct kv_dlink in_live;           /* of the group */
     struct kv_event_position position; /* of one that is behind; its revision is next_revision */
+    bool is_brief;                     /* as in its op */
 };
 
 /* A piece of the history as one watch was given it. Watches of a group that fell behind together
@@ -28,12 +30,27 @@ struct kv_watch_piece {
 /* With or without each of these: previous values, values, elements. */
 enum { KV_WATCH_FORMS = 8 };
 
+/* A watch that has ended. Its range is cut to the bytes that zones and patterns look at. */
+struct kv_gone_watch {
+    int64_t revision;  /* it has got the events up to here */
+    uint64_t until_ms; /* on the node's clock; 0: the place is free */
+    bool has_end, is_key, was_open;
+    uint8_t start_size, end_size;
+    uint8_t start[KV_PATTERN_KEY_BYTES + 1], end[KV_PATTERN_KEY_BYTES + 1];
+};
+enum { KV_GONE_WATCHES_MAX = 1024 };
+
 /* What the node knows for its proposals of holds on short history (node_hold.c). */
 struct kv_hold_proposer {
     struct kv_holds needs; /* of new watches and of reads, on the node's clock */
     uint64_t looked_ms;    /* at the watches */
     uint64_t proposed_ms;
     int64_t proposed_at; /* the newest revision then */
+    /* The lasting hold that gone watches of busy ranges need. until_ms 0: none. */
+    int64_t lasting_revision;
+    uint64_t lasting_until_ms;
+    struct kv_gone_watch *gone; /* a ring of those of other ranges; NULL: there was none */
+    size_t n_gone;              /* ever */
 };
 
 struct kv_watches {
@@ -66,6 +83,8 @@ void kv_watch_forget_piece(struct kv_node *node);
 /* --- node_hold.c --- */
 /* Notes that a watch needs the events after the revision. */
 void kv_hold_note_watch(struct kv_node *node, const struct kv_watch *watch, int64_t revision);
+/* Notes that a watch ends, and that its client may come back for the events since. */
+void kv_hold_note_gone(struct kv_node *node, const struct kv_watch *watch);
 /* Proposes a hold, if one is due. */
 void kv_hold_turn(struct kv_node *node);
 /* Notes the revision that the reads since the last call need for their next pages. */

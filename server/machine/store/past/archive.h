@@ -1,4 +1,4 @@
-/* The archive: the long events that have left the store's history
+/* The archive: the long and the quiet events that have left the store's history
  * (docs/internals/history/classes.md).
  *
  * It is a second log of events. An archived event is a record with the key, revision and flags of
@@ -7,7 +7,8 @@
  * key.
  *
  * While the archive is in use, it has all long events after its own base revision, up to the oldest
- * revision of the store's history. That is then also the base revision there. */
+ * revision of the store's history. That is then also the base revision there. It has the short
+ * events of quiet keys too (patterns.h), with is_short set. */
 #ifndef KV_MACHINE_ARCHIVE_H
 #define KV_MACHINE_ARCHIVE_H
 
@@ -37,8 +38,22 @@ void kv_archive_init(struct kv_archive *archive, struct kv_slabs *slabs, struct 
 void kv_archive_deinit(struct kv_archive *archive);
 
 /* --- changing --- */
-/* Moves the oldest revision of the store's history over its first mark, if it has one. The long
- * events up to there are archived. Returns the work: about the number of copies. */
+/* What kv_archive_takes() knows of the revision that a walk is in. Zero-initialise. */
+struct kv_archive_filter {
+    int64_t revision;
+    bool has_quiet_key;
+};
+/* Tells whether the event with this sequence belongs into the archive. Short elements do if their
+ * revision has an event of a quiet key. The events are asked for in their order. */
+bool kv_archive_takes(struct kv_store *store,
+                      const struct kv_machine_history *log,
+                      uint64_t sequence,
+                      struct kv_archive_filter *filter);
+/* Makes the chosen patterns active, and removes their events. With `prunes` it removes the events
+ * of busy keys in any case. No savepoint is open (settle.c). */
+void kv_archive_settle(struct kv_store *store, bool prunes);
+/* Settles, and moves the oldest revision of the store's history over its first mark, if it has one.
+ * The events up to there are archived. Returns the work: about the number of copies. */
 uint64_t kv_archive_advance(struct kv_store *store);
 /* Takes an event, which is the newest one, and its `older`. */
 void kv_archive_add(struct kv_archive *archive, struct kv_record *event);
@@ -56,6 +71,8 @@ kv_archive_next(const struct kv_archive *archive, const struct kv_record *record
 /* Returns its last event up to the revision, or NULL. */
 const struct kv_record *
 kv_archive_last(const struct kv_archive *archive, const struct kv_record *record, int64_t revision);
+/* Tells whether it has a short event in the record's revision. */
+bool kv_archive_has_short(const struct kv_archive *archive, const struct kv_record *record);
 /* Returns the sequence of the first event at or after this offset of the revision. */
 uint64_t kv_archive_find(const struct kv_archive *archive, int64_t revision, uint64_t offset);
 

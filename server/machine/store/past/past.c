@@ -3,7 +3,7 @@
 #include "common/inline.h"
 #include "server/machine/store/store.h"
 
-enum { WORK_PER_ENTRY = 4096 };
+enum { WORK_PER_ENTRY = 4096, BUSY_EVENT_BYTES = 192 };
 
 void kv_past_init(struct kv_past *past, struct kv_slabs *slabs, struct kv_copies *copies)
 {
@@ -11,12 +11,53 @@ void kv_past_init(struct kv_past *past, struct kv_slabs *slabs, struct kv_copies
                              .work_per_entry = WORK_PER_ENTRY};
     kv_archive_init(&past->archive, slabs, copies);
     kv_zones_init(&past->zones);
+    kv_patterns_init(&past->patterns);
 }
 
 void kv_past_deinit(struct kv_past *past)
 {
     kv_archive_deinit(&past->archive);
     kv_zones_deinit(&past->zones);
+    kv_patterns_deinit(&past->patterns);
+}
+
+void kv_past_use_patterns(struct kv_store *store)
+{
+    struct kv_past *past = &store->past;
+
+    past->patterns.revision = store->history.base_revision;
+    past->unmarked_revision = store->revision;
+    /* The history may have departures, and any number of quiet events. */
+    if (store->revision > store->history.base_revision) {
+        past->patterns.has_news = true;
+        past->quiet.new_bytes = UINT32_MAX;
+    }
+}
+
+void kv_past_count_short(struct kv_store *store, const struct kv_record *record)
+{
+    struct kv_past *past = &store->past;
+    const uint64_t element_bytes = past->element_bytes;
+
+    past->element_bytes = 0;
+    if (!kv_patterns_count(&past->patterns,
+                           kv_record_key(record),
+                           BUSY_EVENT_BYTES + record->value_size + element_bytes) &&
+        kv_patterns_are_used(&past->patterns)) {
+        past->quiet.new_bytes += kv_archived_cost(record, record->older) + element_bytes;
+        store->history.has_new_quiet = true;
+    }
+}
+
+void kv_past_hold(struct kv_store *store, int64_t revision, int64_t now_ms, int64_t lasts_ms)
+{
+    const int64_t base = store->history.base_revision;
+    const int64_t held = kv_holds_lowest(&store->past.holds, now_ms, base);
+    const struct kv_lasting_hold hold = {.until_ms = now_ms + lasts_ms,
+                                         .first = held < revision ? held : revision,
+                                         .last = revision};
+
+    kv_lasting_holds_add(&store->past.lasting, hold, now_ms, base);
 }
 
 static int64_t clamp(int64_t revision, int64_t low, int64_t high)
@@ -24,13 +65,18 @@ static int64_t clamp(int64_t revision, int64_t low, int64_t high)
     return revision < low ? low : revision > high ? high : revision;
 }
 
-/* Returns the revision of the span's newest short event, held between `low` and `high`. */
+/* Returns the newest revision at which the span may have lost an event, held between `low` and
+ * `high`. Such an event has stamped a zone, and has matched a pattern. */
 static int64_t floor_between(const struct kv_store *store,
                              const struct kv_key_span *span,
                              int64_t low,
                              int64_t high)
 {
-    return low < high ? clamp(kv_zones_sum(&store->past.zones, span).revision, low, high) : high;
+    if (low < high) {
+        high = clamp(kv_zones_sum(&store->past.zones, span).revision, low, high);
+    }
+    return low < high ? clamp(kv_patterns_sum(&store->past.patterns, span).lost_revision, low, high)
+                      : high;
 }
 
 int64_t kv_past_floor(const struct kv_store *store, const struct kv_key_span *span)
@@ -48,6 +94,13 @@ bool kv_past_is_open(const struct kv_store *store, const struct kv_key_span *spa
     return store->past.has_classes && kv_zones_sum(&store->past.zones, span).has_open;
 }
 
+bool kv_past_is_busy(const struct kv_store *store, const struct kv_key_span *span)
+{
+    return kv_past_is_open(store, span) &&
+           kv_patterns_sum(&store->past.patterns, span).busy_revision >
+               store->history.base_revision;
+}
+
 /* The Redis, Memcached and DynamoDB APIs go on without history. */
 void kv_past_need(struct kv_store *store, const struct kv_key_span *span, int64_t revision)
 {
@@ -60,8 +113,8 @@ void kv_past_need(struct kv_store *store, const struct kv_key_span *span, int64_
 const char *kv_past_advice(const struct kv_store *store, int64_t floor)
 {
     return store->past.has_classes && floor > kv_store_long_oldest(store)
-               ? "; Redis, Memcached or DynamoDB clients wrote here, and their history is short: "
-                 "name other keys, or see the setting short-history"
+               ? "; Redis, Memcached or DynamoDB clients write much here, so the history is short: "
+                 "name other keys, protect them, or see the setting short-history"
                : "";
 }
 

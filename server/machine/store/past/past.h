@@ -1,42 +1,76 @@
 /* What a store knows of its past beside its history, and which revisions a range can be read at
  * (docs/internals/history/classes.md).
  *
- * The store's history has all events after its oldest revision S. The archive has the long ones
- * after its own oldest revision L, up to S. Each range has a floor between the two. */
+ * The store's history has all events after its oldest revision S. The archive has the long and
+ * the quiet ones after its own oldest revision L, up to S. Each range has a floor between the two.
+ */
 #ifndef KV_MACHINE_PAST_H
 #define KV_MACHINE_PAST_H
 
 #include "server/machine/store/past/archive.h"
 #include "server/machine/store/past/holds.h"
+#include "server/machine/store/past/patterns.h"
 #include "server/machine/store/past/zones.h"
 
 struct kv_refusal;
 
 enum { KV_SHORT_HISTORY_BYTES_MIN = 16 << 20 };
 
+/* What tells when the quiet history must be measured, in bytes of the archive. */
+struct kv_quiet {
+    uint64_t measured_bytes;
+    uint64_t new_bytes;     /* written since; an undone command counts too */
+    int64_t waits_until_ms; /* for holds of the ranges that were last chosen */
+};
+
 struct kv_past {
     bool has_classes; /* the setting short-history is on: new versions may be short */
     struct kv_archive archive;
     struct kv_zones zones;
+    struct kv_patterns patterns;
+    struct kv_quiet quiet;
     struct kv_holds holds;
+    struct kv_lasting_holds lasting;
     int64_t undated_until_ms; /* marks without a date are from before this Unix time */
     uint64_t short_bytes_min; /* the least budget of short events; tests lower it */
     uint64_t work_per_entry;  /* of archiving, besides twice the entry's events; tests lower it */
     /* Not of the state: the lowest revision that reads have needed from open zones since the node
      * has taken it; 0: none. */
     int64_t needed_revision;
+    /* Not of the state: after this revision, a mark without has_quiet has no quiet event. */
+    int64_t unmarked_revision;
+    /* Of the running command. */
+    uint64_t element_bytes; /* of short elements since the last short event of a key */
+    uint64_t deleted_bytes; /* by short events, but not by expiry or eviction */
 };
 
 void kv_past_init(struct kv_past *past, struct kv_slabs *slabs, struct kv_copies *copies);
 void kv_past_deinit(struct kv_past *past);
+
+/* Tells whether an event of a key is short, and yet belongs into the archive. */
+static inline bool kv_past_is_quiet(const struct kv_past *past,
+                                    const struct kv_record *record,
+                                    const struct kv_record *older)
+{
+    return kv_event_is_short(record, older) &&
+           !kv_patterns_have(&past->patterns, kv_record_key(record), record->mod_revision);
+}
+/* Begins to use the patterns. The events that the history still has may then be quiet. */
+void kv_past_use_patterns(struct kv_store *store);
+/* Counts a new short event of a key. */
+void kv_past_count_short(struct kv_store *store, const struct kv_record *record);
+/* Adds a lasting hold. It also keeps what the plain holds keep now. */
+void kv_past_hold(struct kv_store *store, int64_t revision, int64_t now_ms, int64_t lasts_ms);
 
 /* Returns the lowest revision at which the span can be read. */
 int64_t kv_past_floor(const struct kv_store *store, const struct kv_key_span *span);
 /* Returns the revision after which all events of the span are kept: the floor, or the one before.
  */
 int64_t kv_past_base(const struct kv_store *store, const struct kv_key_span *span);
-/* Tells whether the short budget can raise the floor of the span. */
+/* Tells whether the span has an open zone, so that it may lose events if it is busy. */
 bool kv_past_is_open(const struct kv_store *store, const struct kv_key_span *span);
+/* Tells whether the next cuts of short history can raise the floor of the span. */
+bool kv_past_is_busy(const struct kv_store *store, const struct kv_key_span *span);
 /* Notes that a client of this node may go on reading the span at the revision. */
 void kv_past_need(struct kv_store *store, const struct kv_key_span *span, int64_t revision);
 /* Lowers needed_revision to this one, unless it is 0. */

@@ -29,6 +29,22 @@ static inline struct kv_key_span kv_span_of_key(struct kv_slice key)
     return (struct kv_key_span){.start = key, .is_key = true};
 }
 
+/* Returns a prefix of all its keys. */
+static inline struct kv_slice kv_span_prefix(const struct kv_key_span *span)
+{
+    const struct kv_slice start = span->start;
+    const struct kv_slice end = span->has_end ? span->end : kv_slice_of(NULL, 0);
+    size_t n;
+
+    if (span->is_key) {
+        return start;
+    }
+    n = kv_slice_common_size(start, end);
+    /* The end of a prefix is that prefix with its last byte raised. */
+    n += n < start.size && n + 1 == end.size && start.data[n] + 1 == end.data[n];
+    return kv_slice_of(start.data, n);
+}
+
 /* It ends where the next one starts. */
 struct kv_zone {
     int64_t revision;

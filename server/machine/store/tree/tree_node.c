@@ -30,17 +30,8 @@ uint64_t kv_tree_prefix(struct kv_slice key, size_t skip)
 /* Length of what two keys have in common at their beginning, at most `limit`. */
 size_t kv_tree_common_length(struct kv_slice a, struct kv_slice b, size_t limit)
 {
-    size_t n = 0;
-
-    limit = a.size < limit ? a.size : limit;
-    limit = b.size < limit ? b.size : limit;
-    while (n + sizeof(uint64_t) <= limit && kv_get_u64(a.data + n) == kv_get_u64(b.data + n)) {
-        n += sizeof(uint64_t);
-    }
-    while (n < limit && a.data[n] == b.data[n]) {
-        n++;
-    }
-    return n;
+    a.size = a.size < limit ? a.size : limit;
+    return kv_slice_common_size(a, b);
 }
 
 struct kv_slice kv_tree_separator_key(const struct separator *separator)
