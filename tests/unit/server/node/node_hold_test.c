@@ -31,19 +31,24 @@ static int ask(struct cluster *cluster, unsigned node, Kv__Request *request, int
 }
 
 /* Replaces a short key for so long. Returns the last revision. */
-static int64_t churn(struct cluster *cluster, unsigned ms)
+static int64_t churn_key(struct cluster *cluster, const char *key, unsigned ms)
 {
     int64_t revision = 0;
 
     for (unsigned passed = 0; passed < ms; passed += STEP_MS) {
         assert_int_equal(ask(cluster,
                              cluster_await_leader(cluster, 5000),
-                             request_of("is_short: 1 put { key: 'cache/a' value: '%0100d' }", 0),
+                             request_of("is_short: 1 put { key: '%s' value: '%0100d' }", key, 0),
                              &revision),
                          KV__CODE__OK);
         cluster_run_ms(cluster, STEP_MS);
     }
     return revision;
+}
+
+static int64_t churn(struct cluster *cluster, unsigned ms)
+{
+    return churn_key(cluster, "cache/a", ms);
 }
 
 static int64_t oldest(struct cluster *cluster, unsigned node)
@@ -77,8 +82,67 @@ static void a_stalled_watch_of_short_keys_misses_nothing(void **state)
     await_told(cluster, slow, last);
     check_complete(slow, first, last, 0);
     cancel(cluster, slow);
-    last = churn(cluster, 140000);
-    assert_true(oldest(cluster, node) > last - 20);
+    cluster_free(cluster);
+}
+
+static void pass_minutes(struct cluster *cluster, unsigned n)
+{
+    cluster_run_ms(cluster, n * KV_HOLD_MINUTE_MS);
+}
+
+/* Tells whether the oldest revision follows the writes. */
+static bool is_cut(struct cluster *cluster, unsigned node)
+{
+    const int64_t last = churn(cluster, 5000);
+
+    return oldest(cluster, node) > last - 20;
+}
+
+static void a_watch_of_a_busy_range_resumes_for_an_hour(void **state)
+{
+    struct cluster *cluster = new_cluster(6);
+    const unsigned node = a_follower(cluster);
+    struct cluster_request *gone = watch_prefix(cluster, node, "cache/", 0), *resumed;
+    const int64_t first = churn(cluster, 5000);
+    int64_t last;
+
+    (void)state;
+    await_told(cluster, gone, first);
+    cancel(cluster, gone);
+    churn(cluster, 3000);
+    pass_minutes(cluster, 59);
+    last = churn(cluster, 3000);
+    resumed = watch_prefix(cluster, node % NODES + 1, "cache/", first);
+    await_told(cluster, resumed, last);
+    check_complete(resumed, first, last, 0);
+    /* As a watch of the console, it leaves no hold. */
+    ((struct kv_watch *)resumed->op.subscription)->is_brief = true;
+    cancel(cluster, resumed);
+    pass_minutes(cluster, 3);
+    assert_true(is_cut(cluster, node));
+    cluster_free(cluster);
+}
+
+static void so_does_one_whose_range_becomes_busy_later(void **state)
+{
+    struct cluster *cluster = new_cluster(7);
+    const unsigned node = a_follower(cluster);
+    struct cluster_request *gone = watch_prefix(cluster, node, "jobs/", 0), *resumed;
+    int64_t first, last;
+
+    (void)state;
+    ask(cluster, node, request_of("is_short: 1 put { key: 'jobs/a' }"), &first);
+    await_told(cluster, gone, first);
+    churn(cluster, 5000);
+    assert_true(is_cut(cluster, node));
+    cancel(cluster, gone);
+    assert_true(is_cut(cluster, node));
+    first = churn_key(cluster, "jobs/a", STEP_MS);
+    last = churn_key(cluster, "jobs/a", 100000);
+    resumed = watch_prefix(cluster, node, "jobs/", first - 30);
+    await_told(cluster, resumed, last);
+    check_complete(resumed, first, last, 0);
+    cancel(cluster, resumed);
     cluster_free(cluster);
 }
 
@@ -167,6 +231,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_stalled_watch_of_short_keys_misses_nothing),
+        cmocka_unit_test(a_watch_of_a_busy_range_resumes_for_an_hour),
+        cmocka_unit_test(so_does_one_whose_range_becomes_busy_later),
         cmocka_unit_test(a_watch_resumes_at_another_node),
         cmocka_unit_test(a_stalled_watch_of_long_keys_needs_no_hold),
         cmocka_unit_test(the_next_page_is_held_but_not_for_redis),

@@ -2,7 +2,8 @@
  *
  * Three machines get the same writes. One keeps everything. The subject and its replica cut short
  * history; the replica frees slowly, packs nothing and is often loaded from its snapshot. Each past
- * read and each watch of the subject equals that of the complete history, or is COMPACTED. */
+ * read and each watch of the subject equals that of the complete history, or is COMPACTED.
+ * COMPACTED is wrong for long, protected and quiet keys, and for a held revision. */
 #include "tests/support/c/machine/machine_calls.h"
 #include "tests/support/c/machine/machine_rig.h"
 #include "tests/support/c/machine/request_text.h"
@@ -27,7 +28,9 @@
 
 enum { STEPS = 260, QUERIES = 3, KEYS_OF_GROUP = 12, KEY_BYTES = 140, REVISIONS_MAX = 8 * STEPS };
 enum kind { STRING, HASH, LIST, ZSET, STREAM, PAGED, KINDS };
-enum writers { LONG_ONLY, SHORT_ONLY, BOTH };
+/* PROTECTED keys are written as those of BOTH. QUIET ones get a few short strings. */
+enum writers { LONG_ONLY, SHORT_ONLY, BOTH, PROTECTED, QUIET };
+enum { QUIET_WRITES_MAX = 6, QUIET_BUDGET = 60000 };
 
 /* In the order of the keys. The keys of the last group are too long for zones to part them. */
 static const struct {
@@ -37,9 +40,11 @@ static const struct {
     {"app/", LONG_ONLY},
     {"c0/", SHORT_ONLY},
     {"c1/", SHORT_ONLY},
+    {"c2/", QUIET},
     {"cfg/", LONG_ONLY},
     {"cz/", SHORT_ONLY},
     {"mix/", BOTH},
+    {"own/", PROTECTED},
     {"x23456789-123456789-123456789-123456789-123456789-123456789-123456789-123456789-123456789-"
      "123456789-123456789-123456789/",
      BOTH},
@@ -50,15 +55,20 @@ struct world {
     struct machine_rig full, subject, replica;
     struct kv_arena arena;
     uint64_t random;
-    size_t zones_max;
-    char keys[N_KEYS + 1][KEY_BYTES]; /* ascending; the last one is only a bound */
-    bool is_tainted[N_KEYS];          /* the promise for long keys does not cover it */
+    size_t zones_max, patterns_max;
+    uint64_t budget;
+    unsigned n_quiet_writes;
+    int64_t held_revision, held_until_ms; /* of the last lasting hold */
+    int64_t upgrade_revision;             /* up to here the machine had version 12 */
+    char keys[N_KEYS + 1][KEY_BYTES];     /* ascending; the last one is only a bound */
+    bool is_tainted[N_KEYS];              /* the promise for long keys does not cover it */
     int64_t floors[N_KEYS];
     int64_t dates[REVISIONS_MAX];
 };
 
 static struct {
-    uint64_t archived_reads, archived_events, compacted, promised, fragments;
+    uint64_t archived_reads, archived_events, compacted, promised, fragments, quiet, protected,
+        held;
 } seen;
 
 static unsigned below(struct world *world, uint64_t n)
@@ -80,7 +90,8 @@ static void assert_same(const void *a, const void *b)
 
 static void lower_limits(const struct world *world, struct kv_machine *machine)
 {
-    machine->store.past.short_bytes_min = 2000;
+    machine->store.past.short_bytes_min = world->budget;
+    machine->store.past.patterns.max = world->patterns_max;
     machine->store.past.work_per_entry = 8;
     machine->store.past.zones.max = world->zones_max;
     machine->store.elements_direct = 16;
@@ -174,8 +185,36 @@ static unsigned draw_key(struct world *world, bool is_short)
 
     do {
         group = below(world, N_GROUPS);
-    } while (groups[group].writers == (is_short ? LONG_ONLY : SHORT_ONLY));
+    } while (groups[group].writers == (is_short ? LONG_ONLY : SHORT_ONLY) ||
+             groups[group].writers == QUIET);
     return group * KEYS_OF_GROUP + below(world, below(world, 2) ? KINDS : KEYS_OF_GROUP);
+}
+
+static enum writers writers_of(unsigned k)
+{
+    return groups[k / KEYS_OF_GROUP].writers;
+}
+
+/* Notes that a short writer changes the key. */
+static void taint(struct world *world, unsigned k)
+{
+    world->is_tainted[k] |=
+        writers_of(k) != PROTECTED || world->subject.version < KV_SINCE_QUIET_HISTORY;
+}
+
+static void write_quiet_key(struct world *world)
+{
+    unsigned k;
+    Kv__Request *request;
+
+    do {
+        k = below(world, N_KEYS);
+    } while (writers_of(k) != QUIET || k % KEYS_OF_GROUP > 2);
+    request = below(world, 4) ? call_put(&world->arena, world->keys[k], "quiet")
+                              : call_delete(&world->arena, world->keys[k], false);
+    request->by_redis = true;
+    write_all(world, request, true);
+    world->n_quiet_writes++;
 }
 
 static Kv__Request *draw_operation(struct world *world, bool is_short)
@@ -193,10 +232,14 @@ static Kv__Request *draw_operation(struct world *world, bool is_short)
     if (choice < 24) {
         to = draw_key(world, is_short);
         world->is_tainted[k] = true;
-        world->is_tainted[to] |= is_short;
+        if (is_short) {
+            taint(world, to);
+        }
         return call_rename(&world->arena, world->keys[k], world->keys[to], false);
     }
-    world->is_tainted[k] |= is_short;
+    if (is_short) {
+        taint(world, k);
+    }
     return draw_change(world, k);
 }
 
@@ -224,6 +267,18 @@ static int64_t draw_revision(struct world *world)
     return low + below(world, (uint64_t)(store->revision - low + 1));
 }
 
+static void hold(struct world *world)
+{
+    const int64_t ms = 1000 * (1 + below(world, 60));
+
+    world->held_revision = world->subject.machine->store.revision;
+    world->held_until_ms = world->subject.cluster_time_ms + ms;
+    write_text(world,
+               request_of("history_hold { revision: %" PRId64 " lasts_ms: %" PRId64 " }",
+                          world->held_revision,
+                          ms));
+}
+
 static void administer(struct world *world)
 {
     const int64_t revision = draw_revision(world);
@@ -238,6 +293,17 @@ static void administer(struct world *world)
     case 1:
     case 2:
         write_text(world, request_of("compact { revision: %" PRId64 " short_only: 1 }", revision));
+        world->held_until_ms = 0;
+        break;
+    case 7:
+        if (below(world, 4) == 0 && world->subject.version >= KV_SINCE_QUIET_HISTORY) {
+            hold(world);
+        }
+        break;
+    case 8:
+        if (world->n_quiet_writes < QUIET_WRITES_MAX) {
+            write_quiet_key(world);
+        }
         break;
     case 3:
         if (below(world, 4) == 0) {
@@ -326,7 +392,7 @@ static bool compare_read(struct world *world, Kv__Request *request, int64_t revi
     return is_answered;
 }
 
-static bool is_promised(struct world *world, const struct span *span, int64_t revision)
+static bool is_long(struct world *world, const struct span *span, int64_t revision)
 {
     Kv__Request *request =
         request_of("count { %s at_revision: %" PRId64 " }", span->text, revision);
@@ -336,11 +402,38 @@ static bool is_promised(struct world *world, const struct span *span, int64_t re
               revision >= kv_store_long_oldest(&world->subject.machine->store);
 
     for (unsigned k = span->first; k < span->end; k++) {
-        is = is && !world->is_tainted[k];
+        is = is && !world->is_tainted[k] && writers_of(k) != QUIET;
     }
     kv__reply__free_unpacked(truth, NULL);
     kv__request__free_unpacked(request, NULL);
     return is;
+}
+
+static bool is_promised(struct world *world, const struct span *span, int64_t revision)
+{
+    const struct kv_machine *machine = world->subject.machine;
+    const bool is_archived = revision < machine->store.history.oldest_revision;
+
+    if (revision < kv_store_long_oldest(&machine->store)) {
+        return false;
+    }
+    if (machine->cluster_time_ms < world->held_until_ms && revision >= world->held_revision &&
+        world->held_revision >= kv_store_long_oldest(&machine->store) &&
+        machine->settings.history_bytes > KV_MIB) {
+        seen.held += kv_store_short_bytes(&machine->store) > world->budget;
+        return true;
+    }
+    if (writers_of(span->first) == QUIET && writers_of(span->end - 1) == QUIET &&
+        span->end % KEYS_OF_GROUP > 0 && world->budget == QUIET_BUDGET &&
+        world->patterns_max == KV_PATTERNS_MAX && revision >= world->upgrade_revision) {
+        seen.quiet += is_archived && world->n_quiet_writes > 0;
+        return true;
+    }
+    if (!is_long(world, span, revision)) {
+        return false;
+    }
+    seen.protected += is_archived && writers_of(span->first) == PROTECTED;
+    return true;
 }
 
 static void read_range(struct world *world)
@@ -457,6 +550,7 @@ static void watch(struct world *world)
     struct kv_event_query query;
     struct kv_buf got, wanted;
 
+    assert_true(start >= floor.start_revision || !is_promised(world, &span, start - 1));
     kv_event_query_of(request->watch, memory, &query);
     kv_buf_init(&got, 64 * KV_MIB);
     kv_buf_init(&wanted, 64 * KV_MIB);
@@ -508,9 +602,14 @@ static void open_world(struct world *world, uint64_t seed)
 {
     struct machine_rig *rigs[] = {&world->full, &world->subject, &world->replica};
 
+    Kv__Request *protect = request_of("protect { prefix: 'own/' }");
+
     memset(world, 0, sizeof *world);
     world->random = kv_test_random_start(seed);
     world->zones_max = seed % 3 == 0 ? 4 + below(world, 12) : KV_ZONES_MAX;
+    world->patterns_max = seed % 7 == 0 ? 2 + below(world, 12) : KV_PATTERNS_MAX;
+    world->budget = below(world, 2) ? QUIET_BUDGET : below(world, 2) ? 2000 : 12000;
+    world->upgrade_revision = seed % 6 == 0 ? INT64_MAX : 0;
     kv_arena_init(&world->arena, 64 * KV_MIB);
     for (unsigned k = 0; k < N_KEYS; k++) {
         snprintf(world->keys[k],
@@ -524,10 +623,13 @@ static void open_world(struct world *world, uint64_t seed)
         machine_rig_open(rigs[i], seed);
         rigs[i]->is_still = true;
         rigs[i]->checks = false;
+        rigs[i]->version = seed % 6 == 0 ? KV_SHORT_HISTORY_VERSION : rigs[i]->version;
         lower_limits(world, rigs[i]->machine);
         machine_rig_set(rigs[i], "epoch", 1700000000000);
         machine_rig_set(rigs[i], "history-age", 86400000);
+        machine_rig_expect(rigs[i], protect, KV__CODE__OK);
     }
+    kv__request__free_unpacked(protect, NULL);
     world->replica.is_loose = true;
     world->replica.machine->reclaim_per_entry = 1;
     if (seed % 4 == 1) {
@@ -574,13 +676,19 @@ static void run_seed(uint64_t seed)
 
     open_world(&world, seed);
     for (int step = 0; step < STEPS; step++) {
-        const int64_t ms = below(&world, 3) ? below(&world, 60) : below(&world, 2500);
+        const int64_t ms = below(&world, 3)                     ? below(&world, 60)
+                           : below(&world, 20) || seed % 4 != 3 ? below(&world, 2500)
+                                                                : KV_PATTERN_PERIOD_MS;
 
         kv_arena_reset(&world.arena);
         world.full.cluster_time_ms += ms;
         world.subject.cluster_time_ms = world.replica.cluster_time_ms = world.full.cluster_time_ms;
         if (step == first_short_step) {
             write_text(&world, request_of("config_set { name: 'short-history' value: 1 }"));
+        }
+        if (step == STEPS / 3 && world.subject.version < KV_MACHINE_VERSION) {
+            world.full.version = world.subject.version = world.replica.version = KV_MACHINE_VERSION;
+            world.upgrade_revision = kv_machine_oldest_revision(world.subject.machine);
         }
         write_by_chance(&world);
         administer(&world);
@@ -610,6 +718,7 @@ static void test_the_past_is_exact_or_compacted(void **state)
                   seen.fragments,
                   seen.compacted);
     assert_true(seen.promised > 0 && seen.fragments > 0 && seen.compacted > 0);
+    assert_true(seen.quiet > 0 && seen.protected > 0 && seen.held > 0);
 }
 
 int main(void)

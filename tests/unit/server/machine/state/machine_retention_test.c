@@ -95,6 +95,10 @@ static void short_events_keep_their_budget_and_the_last_second(void **state)
     assert_true(stats().short_history_bytes > BUDGET && can_read("cache", first));
     assert_in_range(
         kv_machine_next_due_ms(rig.machine), rig.cluster_time_ms + 1, rig.cluster_time_ms + 1100);
+    /* The range becomes busy, and the nodes get a second to hold its history. */
+    machine_rig_pass_time(&rig, 1100);
+    assert_true(can_read("cache", first));
+    assert_int_equal(kv_machine_next_due_ms(rig.machine), rig.cluster_time_ms + 1100);
     machine_rig_pass_time(&rig, 1100);
     assert_in_range(stats().short_history_bytes, BUDGET / 2, BUDGET);
     assert_int_equal(kv_machine_next_due_ms(rig.machine), INT64_MAX);
@@ -132,6 +136,7 @@ static void one_large_revision_is_cut_too(void **state)
         churn(key, true, 1, 1);
     }
     machine_rig_expect(&rig, call_delete_prefix(&arena, "data/"), KV__CODE__OK);
+    machine_rig_pass_time(&rig, KV_HOLD_DELETION_MS + KV_HOLD_MINUTE_MS);
     machine_rig_pass_time(&rig, 1100);
     assert_int_equal(stats().history_bytes + stats().oldest_bytes, 0);
 }
@@ -233,7 +238,7 @@ static void an_entry_archives_a_bounded_part(void **state)
     for (; kv_machine_next_due_ms(rig.machine) != INT64_MAX; n_entries++) {
         machine_rig_pass_time(&rig, 1100);
     }
-    assert_in_range(n_entries, 20, 30);
+    assert_in_range(n_entries, 20, 42);
     assert_true(stats().short_history_bytes <= BUDGET);
 }
 
@@ -265,6 +270,8 @@ static void check_renamed_collection(enum kv_short_history setting)
     request->is_short = true;
     machine_rig_expect(&rig, request, KV__CODE__OK);
     churn("cache", true, 100, 200);
+    machine_rig_expect(&rig, call_hash_get_all(&arena, "app/h", revision), KV__CODE__OK);
+    churn("moved", true, 100, 200);
     machine_rig_expect(&rig, call_hash_get_all(&arena, "app/h", revision), KV__CODE__COMPACTED);
 }
 
