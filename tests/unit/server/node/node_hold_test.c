@@ -139,7 +139,7 @@ static void so_does_one_whose_range_becomes_busy_later(void **state)
     assert_true(is_cut(cluster, node));
     first = churn_key(cluster, "jobs/a", STEP_MS);
     last = churn_key(cluster, "jobs/a", 100000);
-    resumed = watch_prefix(cluster, node, "jobs/", first - 30);
+    resumed = watch_prefix(cluster, node, "jobs/", first);
     await_told(cluster, resumed, last);
     check_complete(resumed, first, last, 0);
     cancel(cluster, resumed);
