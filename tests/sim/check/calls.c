@@ -234,13 +234,12 @@ void history_step(struct history *history, struct kv_machine *machine, const Kv_
     }
 }
 
-bool history_is_too_large(const struct kv_machine *machine)
+bool history_exceeds_limits(const struct kv_machine *machine)
 {
     const struct kv_store *store = &machine->store;
     const uint64_t bytes = kv_store_history_bytes(store) + kv_store_oldest_bytes(store);
 
-    return bytes > kv_machine_history_room(machine) || bytes > machine->settings.history_bytes ||
-           kv_store_short_bytes(store) > store->past.short_bytes_min;
+    return bytes > kv_machine_history_room(machine) || bytes > machine->settings.history_bytes;
 }
 
 void history_check_cut(const struct history_cut *cut, struct checkers *checkers)
@@ -249,9 +248,11 @@ void history_check_cut(const struct history_cut *cut, struct checkers *checkers)
     const char *objection = NULL;
 
     if (!cut->request) {
-        objection = cut->was_too_large || cut->age_ms + AGE_STEP_MS > cut->max_age_ms
-                        ? NULL
-                        : "it is neither too old nor too large";
+        if (!cut->was_too_large && cut->age_ms + AGE_STEP_MS <= cut->max_age_ms) {
+            objection = !cut->was_over_budget ? "it is neither too old nor too large"
+                        : cut->is_held        ? "a lasting hold keeps it"
+                                              : NULL;
+        }
     } else if (cut->request->command_case == KV__REQUEST__COMMAND_MOVE_WRITE) {
         objection = cut->request->move_write->piece->is_final ? NULL : "the piece is no takeover";
     } else if (cut->request->command_case != KV__REQUEST__COMMAND_COMPACT) {

@@ -118,13 +118,15 @@ void history_check_real_time(struct history *history, struct checkers *checkers)
 /* Calls on_step, if there is one. */
 void history_step(struct history *history, struct kv_machine *machine, const Kv__Request *request);
 /* Tells whether the machine's history is over a limit of its size. */
-bool history_is_too_large(const struct kv_machine *machine);
+bool history_exceeds_limits(const struct kv_machine *machine);
 /* A step of the log that has moved the oldest readable revision. */
 struct history_cut {
     uint64_t index;
     int64_t revision;           /* the oldest one now */
     const Kv__Request *request; /* that has moved it; NULL: the end of the entry has */
     bool was_too_large;         /* the history, for history-bytes or data-limit */
+    bool was_over_budget;       /* of short history */
+    bool is_held;               /* a revision before this one, by a lasting hold */
     uint64_t age_ms;            /* of the revision */
     uint64_t max_age_ms;        /* history-age */
 };

@@ -44,7 +44,8 @@ struct oracle {
     size_t n_ids, ids_capacity;
     struct moment *moments; /* of each entry of commands so far */
     size_t n_moments;
-    size_t oldest_moment; /* no earlier one has made the oldest revision */
+    size_t oldest_moment;                 /* no earlier one has made the oldest revision */
+    int64_t held_revision, held_until_ms; /* of the last lasting hold */
 };
 
 /* ---------------------------------------------------------------- cuts of the history */
@@ -58,6 +59,13 @@ static void judge_cut(struct oracle *oracle, const Kv__Request *request, int64_t
 
     if (cut.revision != former) {
         history_check_cut(&cut, oracle->checkers);
+    }
+    if (request->command_case == KV__REQUEST__COMMAND_HISTORY_HOLD &&
+        request->history_hold->lasts_ms > 0) {
+        KV_REACHED("history-held-long");
+        oracle->held_revision = request->history_hold->revision;
+        oracle->held_until_ms =
+            kv_machine_cluster_time_ms(oracle->machine) + request->history_hold->lasts_ms;
     }
     if (oracle->truth && request->command_case == KV__REQUEST__COMMAND_COMPACT &&
         request->compact->with_events && request->compact->revision == cut.revision) {
@@ -74,13 +82,24 @@ static void end_entry(struct oracle *oracle)
     const int64_t now_ms = kv_machine_cluster_time_ms(machine);
     struct history_cut cut = {
         .index = oracle->index,
-        .was_too_large = history_is_too_large(machine),
+        .was_too_large = history_exceeds_limits(machine),
+        .was_over_budget =
+            kv_store_short_bytes(&machine->store) > machine->store.past.short_bytes_min,
         .max_age_ms = machine->settings.history_age_ms,
     };
+    const size_t n_busy = ranges_count_busy(machine);
+    const bool is_all_kept = cut.was_over_budget && ranges_are_all_quiet_kept(machine);
+    const bool has_hold = now_ms < oracle->held_until_ms && oracle->held_revision >= oldest;
 
     kv_machine_end(machine);
+    if (is_all_kept && ranges_count_busy(machine) > n_busy) {
+        checkers_fail(oracle->checkers,
+                      "entry %" PRIu64 " makes a range busy, though all quiet history fits",
+                      oracle->index);
+    }
     oracle->moments[oracle->n_moments++] = (struct moment){kv_machine_revision(machine), now_ms};
     cut.revision = kept->oldest_revision;
+    cut.is_held = has_hold && cut.revision > oracle->held_revision;
     while (oracle->moments[oracle->oldest_moment].revision < cut.revision) {
         oracle->oldest_moment++;
     }

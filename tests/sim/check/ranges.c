@@ -209,6 +209,48 @@ const char *ranges_objection(const struct kv_machine *machine,
     }
 }
 
+size_t ranges_count_busy(const struct kv_machine *machine)
+{
+    const struct kv_patterns *patterns = &machine->store.past.patterns;
+    size_t n = 0;
+
+    for (size_t i = 0; i < patterns->n; i++) {
+        n += patterns->all[i].state != KV_PATTERN_ENDED;
+    }
+    return n;
+}
+
+bool ranges_are_all_quiet_kept(struct kv_machine *machine)
+{
+    struct kv_store *store = &machine->store;
+    const struct kv_machine_history *log = &store->history;
+    const uint64_t budget = store->past.short_bytes_min;
+    uint64_t bytes = kv_store_quiet_bytes(store);
+
+    for (uint64_t at = kv_history_find(log, log->base_revision + 1);
+         at < kv_history_end_sequence(log) && bytes <= budget;
+         at++) {
+        const struct kv_record *event = kv_history_peek(log, at);
+        const struct kv_record *older = kv_record_older(event, &store->copies);
+
+        if (event->is_element ? event->is_short : kv_past_is_quiet(&store->past, event, older)) {
+            bytes += kv_archived_cost(event, older);
+        }
+    }
+    return bytes <= budget && budget <= machine->settings.history_bytes &&
+           kv_machine_history_room(machine) == UINT64_MAX;
+}
+
+/* A key may lose its past early only if a pattern has it. */
+static bool is_floor_right(const struct kv_store *store, struct kv_slice key)
+{
+    const struct kv_key_span span = kv_span_of_key(key);
+    const int64_t floor = kv_past_floor(store, &span);
+
+    return floor == kv_store_long_oldest(store) ||
+           kv_patterns_have(&store->past.patterns, key, floor);
+}
+
 /* `wanted` is NULL for a key that was absent. */
 static bool is_past_right(struct kv_store *store,
                           struct kv_slice key,
@@ -245,6 +287,9 @@ ranges_archive_objection(struct kv_machine *machine, const struct truth *truth, 
         if (!is_past_right(store, event->key, event->revision, event->after) ||
             !is_past_right(store, event->key, event->revision - 1, event->before)) {
             return "the archive has another version than the key had then";
+        }
+        if (!is_floor_right(store, event->key)) {
+            return "a quiet key has lost its past";
         }
     }
     return NULL;

@@ -18,6 +18,11 @@ bool ranges_explain_stream(struct kv_machine *machine,
                            const struct history_call *call,
                            const Kv__Range *range);
 
+/* Returns the number of patterns whose keys are busy. */
+size_t ranges_count_busy(const struct kv_machine *machine);
+/* Tells whether the short events of the quiet keys surely fit into their budget. */
+bool ranges_are_all_quiet_kept(struct kv_machine *machine);
+
 struct truth;
 /* Reads some keys around their true events, where only the archive has these. Returns what is
  * wrong, or NULL. `salt` chooses the events. */
