@@ -105,6 +105,7 @@ int kv_machine_reader_open(struct kv_machine *machine,
                  .zones = zones,
                  .patterns = patterns},
         .revision = store->revision,
+        .empty_revision = store->empty_revision,
         .state_hash = store->state_hash,
     };
     if (store->shards) {

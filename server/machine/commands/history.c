@@ -28,8 +28,9 @@ int kv_check_keys_at(struct kv_machine *machine,
         floor = own > floor ? own : floor;
         kv_past_need(store, &span, revision);
     }
-    return revision < floor ? kv_store_refuse_compacted(store, revision, floor, &answer->refusal)
-                            : 0;
+    return kv_store_is_compacted(store, revision, floor)
+               ? kv_store_refuse_compacted(store, revision, floor, &answer->refusal)
+               : 0;
 }
 
 int kv_check_bounds_at(struct kv_machine *machine,
@@ -80,13 +81,25 @@ int kv_validate_key_history(const Kv__Request *request,
     return kv_check_key(command->key, settings, ret_error);
 }
 
+static void raise_revision(struct kv_machine *machine, int64_t revision)
+{
+    struct kv_store *store = &machine->store;
+    const int64_t before = store->revision;
+
+    kv_machine_raise_revision(machine, revision);
+    if (kv_machine_has(machine, KV_SINCE_EMPTY_RAISE) && store->revision > before &&
+        (before == KV_REVISION_FIRST || before == store->empty_revision)) {
+        store->empty_revision = store->revision;
+    }
+}
+
 int kv_run_compact(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
 {
     const int64_t revision = request->compact->revision;
     const int64_t previous = kv_store_long_oldest(&machine->store);
 
     if (request->compact->raises) {
-        kv_machine_raise_revision(machine, revision);
+        raise_revision(machine, revision);
     }
     if (revision > machine->store.revision) {
         answer->refusal.hint.newest_revision = machine->store.revision;

@@ -6,7 +6,8 @@
  * In this order, by ascending kind:
  *   HEAD     one: u32 format, u32 machine version, u64 revision, oldest revision, cluster time,
  *            applied index, last number of a collection. The value is u64 base revision, the one
- *            before the oldest (machine version 10); without a value the base is the oldest
+ *            before the oldest (machine version 10); without a value the base is the oldest. After
+ *            a raise of the empty store (machine version 13) it is u64 base and empty revision
  *   SETTING  one for each: u64 value; the key is its name; of a text u64 size, and the value
  *   MARKS    history can end at these: n times u64 revision, u64 time, ascending. With the type
  *            DATED (machine version 12) each also has u64 Unix time

@@ -269,6 +269,23 @@ static int load_base_revision(struct kv_machine_loader *loader,
     return 0;
 }
 
+/* The head's value: the base revision, and then the empty revision. */
+static int
+load_head_value(struct kv_machine_loader *loader, struct kv_slice value, struct kv_error *ret_error)
+{
+    struct kv_store *store = &loader->machine->store;
+
+    if (value.size == 16 && kv_machine_has(loader->machine, KV_SINCE_EMPTY_RAISE)) {
+        store->empty_revision = (int64_t)kv_get_u64(value.data + 8);
+        if (store->empty_revision <= KV_REVISION_FIRST || store->empty_revision > store->revision) {
+            return kv_loader_refuse(
+                loader, KV_CORRUPT, ret_error, "the empty revision is out of range");
+        }
+        value.size = kv_get_u64(value.data) == (uint64_t)store->history.oldest_revision ? 0 : 8;
+    }
+    return load_base_revision(loader, value, ret_error);
+}
+
 static int
 load_head(struct kv_machine_loader *loader, const struct kv_item *item, struct kv_error *ret_error)
 {
@@ -316,7 +333,7 @@ load_head(struct kv_machine_loader *loader, const struct kv_item *item, struct k
                                 machine->store.revision,
                                 machine->store.history.oldest_revision);
     }
-    return load_base_revision(loader, item->value, ret_error);
+    return load_head_value(loader, item->value, ret_error);
 }
 
 static int load_setting(struct kv_machine_loader *loader,

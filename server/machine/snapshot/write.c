@@ -43,6 +43,7 @@ static int add_past(struct kv_machine_view *view, const struct kv_machine *machi
 
     view->oldest_revision = store->history.oldest_revision;
     view->base_revision = store->history.base_revision;
+    view->empty_revision = store->empty_revision;
     view->totals.history_bytes = kv_store_history_bytes(store);
     view->totals.versions = kv_store_versions(store);
     kv_history_read_after(&store->history, view->base_revision, &view->events);
@@ -151,8 +152,11 @@ static bool head_item(const struct kv_machine_view *view, struct item *item)
     put_fixed(item, (uint64_t)view->cluster_time_ms);
     put_fixed(item, view->applied_index);
     put_fixed(item, view->last_collection_id);
-    if (view->base_revision != view->oldest_revision) {
+    if (view->base_revision != view->oldest_revision || view->empty_revision != 0) {
         put_fixed(item, (uint64_t)view->base_revision);
+    }
+    if (view->empty_revision != 0) {
+        put_fixed(item, (uint64_t)view->empty_revision);
     }
     return true;
 }

@@ -80,6 +80,7 @@ struct kv_machine_view {
     int64_t revision;
     int64_t oldest_revision;
     int64_t base_revision;
+    int64_t empty_revision;
     int64_t cluster_time_ms;
     uint64_t applied_index;
     uint32_t version;

@@ -117,6 +117,11 @@ int64_t kv_machine_restored_revision(const struct kv_machine *machine)
     return machine->topics.lost_until != 0 ? machine->topics.lost_until + 1 : 0;
 }
 
+int64_t kv_machine_empty_revision(const struct kv_machine *machine)
+{
+    return machine->store.empty_revision;
+}
+
 int64_t kv_machine_oldest_revision(const struct kv_machine *machine)
 {
     return machine->store.history.oldest_revision;

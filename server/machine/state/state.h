@@ -63,6 +63,8 @@ void kv_machine_halt_at(struct kv_machine *machine, int64_t revision);
 
 int64_t kv_machine_revision(const struct kv_machine *machine);
 int64_t kv_machine_oldest_revision(const struct kv_machine *machine); /* oldest that can be read */
+/* Returns the revision that a raise has given the store before its first write, or 0. */
+int64_t kv_machine_empty_revision(const struct kv_machine *machine);
 /* Returns the revision at which the last restore began; 0: there was none. */
 int64_t kv_machine_restored_revision(const struct kv_machine *machine);
 /* Returns the lowest revision that a watch can start from. */

@@ -235,7 +235,7 @@ int kv_store_check_revision(const struct kv_store *store,
                             revision,
                             store->revision);
     }
-    if (revision < store->history.oldest_revision) {
+    if (kv_store_is_compacted(store, revision, store->history.oldest_revision)) {
         return kv_store_refuse_compacted(store, revision, store->history.oldest_revision, refusal);
     }
     return 0;

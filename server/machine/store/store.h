@@ -95,6 +95,8 @@ struct kv_store {
     bool counts_lookups;   /* the running operation is a read, and this node answers it */
     int64_t revision;      /* the newest */
     int64_t halt_revision; /* of kv_machine_halt_at() */
+    /* A raise has led from the first revision to this one, with no write between; 0: none has. */
+    int64_t empty_revision;
     uint64_t last_collection_id;
     uint64_t data_bytes;                      /* keys, values and elements, live */
     struct kv_weight weight;                  /* of the live keys */
@@ -218,6 +220,13 @@ static inline bool kv_store_is_dead(const struct kv_store *store, const struct k
 static inline bool kv_store_is_now(const struct kv_store *store, int64_t revision)
 {
     return revision == store->revision && !store->changed;
+}
+/* Tells whether a read with this floor cannot see the revision. The first revision is readable as
+ * long as empty_revision is: both are the empty store. */
+static inline bool
+kv_store_is_compacted(const struct kv_store *store, int64_t revision, int64_t floor)
+{
+    return revision < floor && (revision != KV_REVISION_FIRST || floor > store->empty_revision);
 }
 /* KV_COMPACTED: the revision is before the floor of what is read. */
 int kv_store_refuse_compacted(const struct kv_store *store,

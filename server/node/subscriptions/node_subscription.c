@@ -220,9 +220,20 @@ static void block(struct kv_node *node, struct kv_subscription *sub)
     }
 }
 
+/* A stream that begins at the empty store, or just after it, misses nothing in the revisions that a
+ * raise has skipped. */
+static bool passes_raise(const struct kv_node *node, const struct kv_subscription *sub)
+{
+    const int64_t empty = kv_machine_empty_revision(node->machine);
+
+    return empty != 0 && sub->next_revision <= KV_REVISION_FIRST + 1 && sub->kind->floor &&
+           sub->kind->floor(node, sub).start_revision <= empty + 1;
+}
+
 static bool is_lost(const struct kv_node *node, const struct kv_subscription *sub)
 {
-    return sub->kind->floor && sub->next_revision < sub->kind->floor(node, sub).start_revision;
+    return sub->kind->floor && sub->next_revision < sub->kind->floor(node, sub).start_revision &&
+           !passes_raise(node, sub);
 }
 
 static void fail_lost(struct kv_node *node, struct kv_subscription *sub)
@@ -502,6 +513,10 @@ static void step(struct kv_node *node, struct kv_subscription *sub)
     }
     if (may_begin_later(sub)) {
         sub->next_revision = revision + 1;
+    }
+    /* The first item names the revision before the one that was asked for. */
+    if (sub->first_told && passes_raise(node, sub)) {
+        sub->next_revision = kv_machine_empty_revision(node->machine) + 1;
     }
     if (is_lost(node, sub) &&
         !(sub->skips_idle && kv_machine_may_read_gap(node->machine, sub->next_revision))) {

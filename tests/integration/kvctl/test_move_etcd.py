@@ -128,6 +128,38 @@ def test_an_export_of_etcdctl_raises_the_revision(new, move):
     assert "needs --from-etcd" in move("-", "--raise-revision", stdin=b"a: b", code=1)[1]
 
 
+def test_the_first_revision_stays_the_empty_store(empty, new, move):
+    export = {"header": {"cluster_id": 1, "revision": 3083},
+              "kvs": [{"key": base64.b64encode(b"k").decode(), "value": "dg=="}]}
+    move("-", stdin=json.dumps(export).encode())
+    revision = new.Range(key=b"k").kvs[0].mod_revision
+    assert_above(new, 3083)
+    with new.stream("Watch") as watch:
+        watch.send(create_request={"key": b"k", "start_revision": 1})
+        assert watch.receive().created and watch.receive().events[0].kv.mod_revision == revision
+
+    def kvctl(line):
+        return ctl(empty.endpoints(), *line.split())
+
+    assert kvctl("snapshot take")[0] == 0
+    empty.nodes[1].kill()
+    empty.nodes[1].start()
+    empty.wait_serving()
+    for start in 1, 2:
+        code, output, errors = kvctl(f"watch --all --rev {start} --count 1 --json")
+        assert code == 0 and str(revision) in output, errors
+    for line in "watch --all --rev 3 --count 1", "get k --at 2", f"get k --at {revision - 2}":
+        assert "COMPACTED" in kvctl(line)[2]
+    assert kvctl("range --all --at 1") == (0, "", "")
+    assert kvctl("count --all --at 1") == (0, "0\n", "")
+    assert kvctl("digest --all --at 1")[0] == kvctl("sort k --at 1")[0] == 0
+    assert kvctl("history k") == (0, f"{revision}\t1\tstring\tv\n", "")
+    assert kvctl("rollback k --to 1")[1].startswith("0 created, 0 changed, 1 deleted")
+    assert kvctl(f"compact {revision + 1}")[0] == 0
+    for line in "watch --all --rev 1 --count 1", "get k --at 1":
+        assert "COMPACTED" in kvctl(line)[2]
+
+
 def test_missing_users_and_roles_are_named(old, empty, move, tmp_path):
     for name in "app", "root", "shop":
         old.UserAdd(name=name, password="secret")

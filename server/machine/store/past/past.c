@@ -129,7 +129,7 @@ KV_APART int kv_past_check(struct kv_store *store,
         return kv_store_check_revision(store, revision, refusal);
     }
     floor = kv_past_floor(store, span);
-    if (revision < floor) {
+    if (kv_store_is_compacted(store, revision, floor)) {
         return kv_store_refuse_compacted(store, revision, floor, refusal);
     }
     kv_past_need(store, span, revision);

@@ -417,6 +417,7 @@ static void a_compaction_raises_the_revision(void **state)
     assert_int_equal(succeed(compact)->revision, 5000);
     machine_rig_reload(&rig);
     machine_rig_expect(&rig, call_get(&arena, "k", 4999), KV__CODE__COMPACTED);
+    machine_rig_expect(&rig, call_get(&arena, "k", 1), KV__CODE__COMPACTED);
     (void)succeed(call_get(&arena, "k", 5000));
     assert_int_equal(succeed(call_put(&arena, "k", "w"))->revision, 5001);
     assert_int_equal(events_from(5000, false)->n_events, 1);
@@ -429,6 +430,30 @@ static void a_compaction_raises_the_revision(void **state)
     compact->compact->revision = 7000;
     (void)ask(compact);
     assert_int_equal(newest(), 6000);
+}
+
+static void a_raise_of_the_empty_store_keeps_the_first_revision(void **state)
+{
+    Kv__Request *compact = call_compact(&arena, 4000);
+
+    (void)state;
+    compact->compact->raises = true;
+    (void)succeed(compact);
+    machine_rig_reload(&rig);
+    /* The snapshot's head also has this raise where the base is the oldest revision. */
+    compact->compact->revision = 5000;
+    compact->compact->with_events = true;
+    (void)succeed(compact);
+    assert_int_equal(succeed(call_put(&arena, "k", "v"))->revision, 5001);
+    (void)succeed(call_put(&arena, "k", "w"));
+    machine_rig_reload(&rig);
+    assert_int_equal(kv_machine_empty_revision(rig.machine), 5000);
+    machine_rig_expect(&rig, call_get(&arena, "k", 1), KV__CODE__NOT_FOUND);
+    machine_rig_expect(&rig, call_get(&arena, "k", 2), KV__CODE__COMPACTED);
+    machine_rig_expect(&rig, call_get(&arena, "k", 4000), KV__CODE__COMPACTED);
+    compact->compact->revision = 6000;
+    (void)succeed(compact);
+    machine_rig_expect(&rig, call_get(&arena, "k", 1), KV__CODE__COMPACTED);
 }
 
 static void an_event_without_elements_comes_once(void **state)
@@ -681,6 +706,7 @@ int main(void)
         WITH(large_oldest_events_go_with_the_next_revision),
         WITH(a_compaction_with_events_frees_the_newest_revision),
         WITH(a_compaction_raises_the_revision),
+        WITH(a_raise_of_the_empty_store_keeps_the_first_revision),
         WITH(an_event_without_elements_comes_once),
         WITH(a_total_takes_the_shorter_way),
         WITH(wrong_orders_are_refused),
