@@ -124,6 +124,12 @@ struct kvctl {
     bool in_table;  /* out aligns the cells of lines (columns.h) */
 };
 
+/* Tells whether the command may print its layout for terminals. Scripts ask for --output text. */
+static inline bool kvctl_is_for_screen(const struct kvctl *kvctl)
+{
+    return kvctl->on_screen && (kvctl->args.table || !kvctl->args.set[KVCTL_OUTPUT]);
+}
+
 /* Returns a writer for the command's output. */
 static inline struct kvctl_out kvctl_out_of(const struct kvctl *kvctl)
 {

@@ -1,6 +1,7 @@
 /* kvctl's commands on keys of any type, and on their past. */
 #include "client/kvctl/data/data.h"
 #include "client/lib/blocking.h"
+#include "common/limits.h"
 #include "common/text/base64.h"
 #include "proto/unpack.h"
 #include "server/backups/folder.h"
@@ -120,6 +121,36 @@ static void show_version(struct kvctl_out *out, const Kv__KeyVersion *version, b
     kvctl_out_pair(out, NULL, &pair, false);
 }
 
+/* A history without its oldest versions looks like a whole one. So this asks for the first
+ * revision, and reports a refusal. Other failures say nothing about the history. */
+static void report_cut(struct kvctl_call *call, struct kvctl_out *out)
+{
+    struct kv_call_options options = kvctl_call_options(call->kvctl);
+    Kv__KeyHistory probe = KV__KEY_HISTORY__INIT;
+    struct kv_error error;
+    Kv__Reply *reply = NULL;
+
+    probe.key = call->request.key_history->key;
+    probe.from_revision = KV_REVISION_FIRST;
+    probe.limit = 1;
+    probe.descending = true;
+    if (kv_call(call->kvctl->client,
+                KVCTL_REQUEST(KEY_HISTORY, key_history, &probe),
+                &options,
+                &reply,
+                &error) == KV_COMPACTED) {
+        if (out->format == KVCTL_JSON && reply && reply->hint) {
+            kvctl_out_i64(out, "oldest_revision", reply->hint->oldest_revision);
+        } else {
+            fflush(out->file);
+            kvctl_print_line(call->kvctl->err,
+                             "kvctl history: older versions may be missing: %s",
+                             error.message);
+        }
+    }
+    kv_reply_free(reply);
+}
+
 static int print_history(struct kvctl_call *call, const Kv__Reply *reply)
 {
     const Kv__KeyHistoryResult *result = reply->key_history;
@@ -127,7 +158,7 @@ static int print_history(struct kvctl_call *call, const Kv__Reply *reply)
 
     for (size_t i = 0; i < result->n_versions; i++) {
         if (result->versions[i]->kv) {
-            show_version(out, result->versions[i], call->kvctl->on_screen);
+            show_version(out, result->versions[i], kvctl_is_for_screen(call->kvctl));
         }
     }
     kvctl_out_end_list(out);
@@ -137,6 +168,10 @@ static int print_history(struct kvctl_call *call, const Kv__Reply *reply)
         fputs("kvctl: there is more: use --from-rev or --to-rev\n", call->kvctl->err);
     } else if (result->n_versions == 0) {
         kvctl_hint_at_prefix(call->kvctl, call->args, "range");
+    }
+    if (call->request.key_history->from_revision == 0 &&
+        !(result->more && call->request.key_history->descending)) {
+        report_cut(call, out);
     }
     return kvctl_show_end(call, reply);
 }
@@ -338,9 +373,10 @@ static const struct kvctl_command key_commands[] = {
      .screen_columns = "REVISION\tTIME\tVERSION\tTYPE\tVALUE",
      .summary = "print the versions of a key that are still kept",
      .details =
-         "Text: revision, version, type, value; (deleted) for a deletion. A terminal and JSON "
-         "also\nget the time, in UTC. The content of a collection is not printed: read it with "
-         "--at REVISION.",
+         "Text: revision, version, type, value; (deleted) for a deletion. JSON, and a terminal "
+         "without -o text, also\nget the time, in UTC. The content of a collection is not printed: "
+         "read it with --at REVISION.\nIf the history is cut, standard error says so, or JSON has "
+         "oldest_revision.",
      .example = "kvctl history greeting --desc --limit 3",
      .request = KV__REQUEST__COMMAND_KEY_HISTORY,
      .fields = "key from_revision=--from-rev to_revision=--to-rev",

@@ -50,7 +50,8 @@ static bool is_one_request(const struct kvctl_args *args)
 
     if (!command || !command->print || args->set[KVCTL_HELP] || kvctl_connection_option(args) ||
         kvctl_columns_titles(args) || kvctl_has_time(args) ||
-        kvctl_is_for_each_shard(command->request)) {
+        kvctl_is_for_each_shard(command->request) ||
+        command->request == KV__REQUEST__COMMAND_KEY_HISTORY) {
         return false;
     }
     return !command->run || (command->run == kvctl_run_del && args->n_arguments > 0);

@@ -16,6 +16,7 @@ void kvctl_shell_inherit(const struct kvctl_args *from, struct kvctl_args *args)
     if (!args->set[KVCTL_OUTPUT] && !args->set[KVCTL_LINES]) {
         args->format = from->format;
         args->table = from->table;
+        args->set[KVCTL_OUTPUT] = from->set[KVCTL_OUTPUT];
     }
     if (!args->set[KVCTL_TIMEOUT]) {
         args->numbers[KVCTL_TIMEOUT] = from->numbers[KVCTL_TIMEOUT];

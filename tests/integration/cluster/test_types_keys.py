@@ -174,7 +174,8 @@ def test_compact(types):
     assert int(types.ctl("compact", str(new))) == new
     assert "COMPACTED" in types.ctl("get", key, "--at", str(old), code=4)
     assert types.ctl("get", key, "--at", str(new)) == "new\n"
-    assert types.ctl("history", key).split("\t")[3] == "new\n"
+    version, notice = types.ctl("history", key).splitlines()
+    assert version.split("\t")[3] == "new" and "older versions may be missing" in notice
     assert "OUT_OF_BOUNDS" in types.ctl("compact", str(types.revision() + 1), code=4)
 
 

@@ -472,15 +472,15 @@ def test_a_rollback_to_a_time_before_the_history_changes_nothing(tmp_path):
         types.close()
 
 
-@pytest.mark.parametrize("output", ["text", "table"])
+@pytest.mark.parametrize("output", [[], ["-o", "table"]])
 def test_history_shows_times_on_a_terminal_and_not_in_a_pipe(types, tmp_path, output):
     key = types.key("k")
     one = put_and_wait(types, key, "one")
     types.ctl("del", key)
     assert "unix_ms" in types.json("history", key)["versions"][1]
-    assert not re.search("TIME|:", types.ctl("-o", output, "history", key))
-    with Terminal(types.cluster.endpoints(), tmp_path, "kvctl", "-o", output, "history", key) as terminal:
-        if output == "table":
+    assert not re.search("TIME|:", types.ctl(*output, "history", key))
+    with Terminal(types.cluster.endpoints(), tmp_path, "kvctl", *output, "history", key) as terminal:
+        if output:
             terminal.shows("REVISION +TIME +VERSION")
         terminal.shows(rf"{one['mod_revision']}\s+{one['time']}\s+1\s+string\s+one\n\d+\s+\S+Z\s+\(deleted\)")
 

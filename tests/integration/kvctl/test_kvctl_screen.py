@@ -66,6 +66,15 @@ def test_status(screen, endpoints):
         assert line.count("\n") == 1 and ", revision 2, 1 keys, applied " in line
 
 
+@pytest.mark.parametrize("line", ["kvctl -o text {}", "echo {} | kvctl -o text shell",
+                                  "echo {} -o text | kvctl shell"])
+def test_an_explicit_text_is_that_of_a_pipe(screen, endpoints, line):
+    run(endpoints, "put", "versioned", "one")
+    piped = run(endpoints, "history", "versioned")
+    assert screen(line.format("history versioned") + " 2>/dev/null") == piped
+    assert screen(line.format("status") + " 2>/dev/null", width=500).count("\n") == 1
+
+
 @pytest.mark.parametrize("width, n_columns", [(50, 6), (80, 8), (120, 11)])
 def test_top_keeps_the_rates(screen, width, n_columns):
     text = screen("kvctl top --count 1 --interval 100ms", width=width)
