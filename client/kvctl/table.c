@@ -20,6 +20,7 @@ static int run_version(struct kvctl *kvctl)
 static const struct kvctl_command cluster_commands[] = {
     {.name = "config list",
      .arguments = "",
+     .options = KVCTL_OPTIONS(KVCTL_ALL_SETTINGS),
      .columns = "NAME\tVALUE\tUNIT\tDEFAULT\tMEANING",
      .summary = "list the settings of the cluster",
      .example = "kvctl config list",
@@ -35,7 +36,9 @@ static const struct kvctl_command cluster_commands[] = {
      .summary = "change a setting on all nodes",
      .details =
          "VALUE is a number in the unit that config list shows, or a time or size with a "
-         "unit: 10m, 2MiB.\ncache-prefix is a text. Prints the previous value and the new one.",
+         "unit: 10m, 2MiB.\nA flag also takes on and off, short-history also auto, and "
+         "maxmemory-policy the names of Redis.\ncache-prefix is a text. Prints the previous value "
+         "and the new one. Standard error names other\nsettings that change with it.",
      .example = "kvctl config set history-age 1h",
      .run = kvctl_run_config_set},
     {.name = "status",

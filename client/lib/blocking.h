@@ -19,6 +19,7 @@ int kv_put_to_proto(const struct kv_put_options *options,
                     struct kv_error *ret_error) KV_MUST_CHECK;
 /* Borrows. */
 struct kv_pair kv_pair_of_proto(const Kv__KeyValue *kv, int64_t revision);
+struct kv_config_entry kv_config_entry_of_proto(const Kv__ConfigEntry *entry);
 /* Returns an owned reply, which outlives the callback. NULL: no memory. */
 Kv__Reply *kv_reply_copy(const Kv__Reply *reply);
 /* A reply of code OK without the result that its request has: KV_INTERNAL. */

@@ -3,6 +3,7 @@
 #define KV_KVCTL_ADMIN_H
 
 #include "client/kvctl/cli/cli.h"
+#include "common/text/spelling.h"
 
 extern const struct kvctl_group kvctl_auth_group;
 extern const struct kvctl_group kvctl_cert_group;
@@ -12,9 +13,8 @@ extern const struct kvctl_group kvctl_shard_group;
 extern const struct kvctl_group kvctl_user_group;
 
 /* --- commands_cluster.c --- */
-int kvctl_run_config_list(struct kvctl *kvctl);
-int kvctl_run_config_get(struct kvctl *kvctl);
-int kvctl_run_config_set(struct kvctl *kvctl);
+/* Prints the node's warnings about the size of the store and its limit, or nothing on a failure. */
+void kvctl_warn_of_data_limit(struct kvctl *kvctl, struct kv_client *client, const char *who);
 int kvctl_run_status(struct kvctl *kvctl);
 int kvctl_run_health(struct kvctl *kvctl);
 int kvctl_run_member_list(struct kvctl *kvctl);
@@ -25,6 +25,24 @@ int kvctl_run_leader_transfer(struct kvctl *kvctl);
 int kvctl_run_member_remove(struct kvctl *kvctl);
 int kvctl_run_member_promote(struct kvctl *kvctl);
 int kvctl_run_member_update(struct kvctl *kvctl);
+
+/* --- commands_settings.c --- */
+struct kvctl_setting {
+    struct kv_config_entry entry; /* borrows from the reply */
+    Kv__Reply *reply;             /* owned */
+};
+/* Reads any setting, also an unlisted one. A command that writes reads linearizably. KV_NOT_FOUND
+ * or KV_UNSUPPORTED: the active machine version lacks the setting. */
+int kvctl_read_setting(struct kvctl *kvctl,
+                       const char *name,
+                       struct kvctl_setting *ret_setting,
+                       struct kv_error *ret_error) KV_MUST_CHECK;
+/* Returns a value as `config set` takes it: its name, or else its number in ret_text. */
+const char *
+kvctl_setting_text(const char *unit, uint64_t value, char ret_text[KV_AMOUNT_TEXT_BYTES]);
+int kvctl_run_config_list(struct kvctl *kvctl);
+int kvctl_run_config_get(struct kvctl *kvctl);
+int kvctl_run_config_set(struct kvctl *kvctl);
 
 /* --- commands_upgrade.c --- */
 #define KVCTL_HOLD_SETTING "upgrade-hold" /* ConfigList leaves it out */

@@ -118,14 +118,32 @@ static uint64_t new_value(const struct kv_config_list *list, const struct kv_con
     return entry->default_value;
 }
 
+/* *heading is printed first, and is then empty. */
+static void print_difference(struct kvctl *kvctl,
+                             const struct kv_config_entry *entry,
+                             uint64_t value,
+                             const char **heading)
+{
+    char now[KV_AMOUNT_TEXT_BYTES], new[KV_AMOUNT_TEXT_BYTES];
+
+    fprintf(kvctl->err,
+            "%s  %-16s %s %s; new: %s\n",
+            *heading,
+            entry->name,
+            kvctl_setting_text(entry->unit, entry->value, now),
+            entry->unit,
+            kvctl_setting_text(entry->unit, value, new));
+    *heading = "";
+}
+
 /* An upgrade keeps all settings, so the cluster may refuse what a new one accepts. */
 static void print_differing_settings(struct kvctl *kvctl)
 {
+    static const char *const unlisted[] = {"short-history", "stream-eviction"};
     const struct kv_call_options options = kvctl_call_options(kvctl);
     const char *heading = "kvctl cluster upgrade: these settings differ from a new cluster's; "
                           "`kvctl config set NAME VALUE` changes one:\n";
     struct kv_config_list list;
-    uint64_t short_history;
     struct kv_error error;
 
     fflush(kvctl->out);
@@ -138,14 +156,7 @@ static void print_differing_settings(struct kvctl *kvctl)
         const uint64_t value = new_value(&list, entry);
 
         if (entry->value != value) {
-            fprintf(kvctl->err,
-                    "%s  %-16s %" PRIu64 " %s; new: %" PRIu64 "\n",
-                    heading,
-                    entry->name,
-                    entry->value,
-                    entry->unit,
-                    value);
-            heading = "";
+            print_difference(kvctl, entry, value, &heading);
         } else if (is_named(entry, "cache-prefix") && entry->text.size == 0) {
             fprintf(kvctl->err,
                     "%s  %-16s empty; new: memcached/, if it serves Memcached\n",
@@ -155,9 +166,15 @@ static void print_differing_settings(struct kvctl *kvctl)
         }
     }
     kv_config_list_free(&list);
-    if (kv_config_get(kvctl->client, "short-history", &options, &short_history, &error) == 0 &&
-        short_history == 0) {
-        fprintf(kvctl->err, "%s  short-history    0 mode; new: 2\n", heading);
+    for (size_t i = 0; i < sizeof unlisted / sizeof unlisted[0]; i++) {
+        struct kvctl_setting setting;
+
+        if (kvctl_read_setting(kvctl, unlisted[i], &setting, &error) == 0) {
+            if (setting.entry.value == 0) {
+                print_difference(kvctl, &setting.entry, setting.entry.default_value, &heading);
+            }
+            kv_reply_free(setting.reply);
+        }
     }
 }
 

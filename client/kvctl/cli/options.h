@@ -117,6 +117,7 @@ enum kvctl_option_id {
     KVCTL_VERSION,
     KVCTL_SEARCH,
     KVCTL_ALL_COMMANDS,
+    KVCTL_ALL_SETTINGS,
     /* certificates */
     KVCTL_DIR,
     KVCTL_DAYS,

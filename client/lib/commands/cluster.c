@@ -3,6 +3,20 @@
 
 #include <stdlib.h>
 
+struct kv_config_entry kv_config_entry_of_proto(const Kv__ConfigEntry *entry)
+{
+    return (struct kv_config_entry){
+        .name = entry->name,
+        .value = entry->value,
+        .default_value = entry->default_value,
+        .min = entry->min,
+        .max = entry->max,
+        .unit = entry->unit,
+        .help = entry->help,
+        .text = {entry->text.data, entry->text.len},
+    };
+}
+
 int kv_config_list(struct kv_client *client,
                    const struct kv_call_options *options,
                    struct kv_config_list *ret_list,
@@ -31,18 +45,7 @@ int kv_config_list(struct kv_client *client,
         return status;
     }
     for (size_t i = 0; i < reply->config_list->n_entries; i++) {
-        const Kv__ConfigEntry *entry = reply->config_list->entries[i];
-
-        entries[i] = (struct kv_config_entry){
-            .name = entry->name,
-            .value = entry->value,
-            .default_value = entry->default_value,
-            .min = entry->min,
-            .max = entry->max,
-            .unit = entry->unit,
-            .help = entry->help,
-            .text = {entry->text.data, entry->text.len},
-        };
+        entries[i] = kv_config_entry_of_proto(reply->config_list->entries[i]);
     }
     *ret_list = (struct kv_config_list){reply->config_list->n_entries, entries, reply};
     return 0;

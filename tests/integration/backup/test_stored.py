@@ -272,8 +272,9 @@ def test_the_upgrade_lists_the_settings_that_differ(stored, tmp_path):
     with cluster_on(tmp_path, stored / "one", options=conversation.OPTIONS) as cluster:
         done = cluster.kvctl("cluster", "upgrade")
         assert done.returncode == 0 and done.stdout.count("\n") == 1
-        new = dict(re.findall(r"^  (\S+) .*; new: (\d+)$", done.stderr, re.MULTILINE))
+        new = dict(re.findall(r"^  (\S+) .*; new: (\w+)$", done.stderr, re.MULTILINE))
         assert {"key-limit", "value-limit", "work-limit", "ttl-max"} <= set(new)
+        assert (new["short-history"], new["stream-eviction"]) == ("auto", "on")
         with cluster.nodes[1].redis() as redis:
             assert b"(setting ttl-max)" in redis.call("SET", "k", "v", "EX", 2147483647)
             for setting in new.items():

@@ -134,7 +134,7 @@ def test_slots_move_beside_churn(tmp_path):
 
 
 def test_a_chosen_size_says_that_it_ends_short_history(node):
-    assert "short-history 1" in node.kvctl("config", "set", "history-bytes", "1GiB").stderr
+    assert "short-history on" in node.kvctl("config", "set", "history-bytes", "1GiB").stderr
     run(node.endpoint(), "config", "set", "short-history", "1")
     assert node.kvctl("config", "set", "history-bytes", "2GiB").stderr == ""
 
