@@ -254,6 +254,7 @@ const struct kvctl_option kvctl_options[] = {
      KVCTL_PAST,
      "WHEN",
      "a revision, a time ago such as 10m, or a date"},
+    {KVCTL_KEEP_TTL, "keep-ttl", NULL, 0, KVCTL_FLAG, NULL, "also restore the deadlines of keys"},
     {KVCTL_WATCH,
      "watch",
      NULL,

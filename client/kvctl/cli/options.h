@@ -68,6 +68,7 @@ enum kvctl_option_id {
     KVCTL_DELETE_MISSING,
     KVCTL_YES,
     KVCTL_BACK_TO,
+    KVCTL_KEEP_TTL,
     KVCTL_WATCH,
     KVCTL_EXEC,
     KVCTL_CHECK,

@@ -10,7 +10,7 @@
 /* The messages around what one request may carry: 100 bytes for a field, of one byte at least. */
 #define ARENA_BYTES_MAX (128 * (size_t)KV_REQUEST_BYTES_MAX)
 /* Operations of one change: two at most, and one that sets its time. Pieces come on top. */
-enum { OPERATIONS_PER_CHANGE = 3 };
+enum { OPERATIONS_PER_CHANGE = 4 };
 
 struct builder {
     const struct kvctl_plan *plan;
@@ -62,8 +62,7 @@ static bool is_there(const struct kvctl_entry *entry, const struct kvctl_element
 {
     const struct kvctl_element *found = find(entry, element->name);
 
-    return found && kvctl_bytes_equal(found->value, element->value) &&
-           found->score == element->score;
+    return found && kvctl_element_equal(found, element);
 }
 
 /* Names that `from` has and `to` has not. */
@@ -290,6 +289,21 @@ set_expiry(struct builder *builder, struct kv_bytes key, const struct kvctl_entr
     }
 }
 
+/* The cluster deletes a key whose deadline has passed meanwhile. */
+static void set_deadline(struct builder *builder, const struct kvctl_entry *to)
+{
+    Kv__Expire *expire = add_operation(builder, KV__REQUEST__COMMAND_EXPIRE);
+
+    expire->key = kv_bytes_to_proto(to->key);
+    if (to->until_ms == KVCTL_NO_DEADLINE) {
+        expire->expiry_case = KV__EXPIRE__EXPIRY_PERSIST;
+        expire->persist = true;
+    } else {
+        expire->expiry_case = KV__EXPIRE__EXPIRY_UNTIL_MS;
+        expire->until_ms = (uint64_t)to->until_ms;
+    }
+}
+
 /* Books the time until the bucket is full, by one call with permits that take as long. */
 static void set_limiter(struct builder *builder, const struct kvctl_entry *to)
 {
@@ -318,6 +332,10 @@ static void add_change(struct builder *builder, const struct kvctl_change *chang
     const struct kvctl_entry *to = change->to;
     const struct kvctl_entry *from = builds_on(change) ? change->from : NULL;
 
+    if (change->is_deadline_only) {
+        set_deadline(builder, to);
+        return;
+    }
     if (change->from && !from) {
         remove_key(builder, change->from);
     }
@@ -353,7 +371,9 @@ static void add_change(struct builder *builder, const struct kvctl_change *chang
     default:
         set_pieces(builder, from, change);
     }
-    if (!from) {
+    if (to->until_ms != 0) {
+        set_deadline(builder, to);
+    } else if (!from) {
         /* A key that is replaced by one of another type keeps its time as well, but for that of a
          * rate limiter, which is its state. */
         bool keeps = change->from && change->from->type != KV_TYPE_LIMITER;
@@ -446,7 +466,7 @@ static size_t count_bytes(const struct kvctl_diff *diff)
         const struct kvctl_entry *to = diff->changes[i].to;
 
         bytes += diff->changes[i].from ? diff->changes[i].from->key.size : to->key.size;
-        if (!to ||
+        if (!to || diff->changes[i].is_deadline_only ||
             (diff->changes[i].from && to->type != KV_TYPE_STRING && to->type != KV_TYPE_STREAM)) {
             continue; /* only what is different is sent, which is counted afterwards */
         }

@@ -91,14 +91,22 @@ static const struct kvctl_command commands[] = {
      .arguments = "KEY | PREFIX/ | --prefix P | --all --to WHEN",
      .min_arguments = 0,
      .max_arguments = 1,
-     .options = KVCTL_OPTIONS(
-         KVCTL_PREFIX, KVCTL_ALL, KVCTL_BACK_TO, KVCTL_DRY_RUN, KVCTL_DIFF, KVCTL_ATOMIC),
+     .options = KVCTL_OPTIONS(KVCTL_PREFIX,
+                              KVCTL_ALL,
+                              KVCTL_BACK_TO,
+                              KVCTL_KEEP_TTL,
+                              KVCTL_DRY_RUN,
+                              KVCTL_DIFF,
+                              KVCTL_ATOMIC),
      .writes = true,
      .session = true,
      .summary = "return keys to their state at a revision or time, in one transaction if possible",
      .details =
          "Newer keys are deleted. Deleted keys come back with their type, but without a time to "
-         "live.\nKeys that have or had a lease, such as locks, stay as they are. If another "
+         "live.\nWith --keep-ttl each key and hash field gets the deadline that it had then, and "
+         "is "
+         "absent if that has\npassed. Keys that have or had a lease, such as locks, stay as they "
+         "are. If another "
          "client\nchanges one of the keys first, nothing is applied and the exit "
          "code is 2. A rollback that is too large for one\ntransaction is applied in several, "
          "unless --atomic is given; after a failure, run the same command again. The\nerror "

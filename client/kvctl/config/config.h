@@ -24,6 +24,13 @@ int kvctl_raise_revision(struct kvctl *kvctl,
                          int64_t source_revision,
                          struct kv_error *ret_error) KV_MUST_CHECK;
 
+/* Prepares the keys of `past` for a rollback. With --keep-ttl they get their former deadlines, and
+ * those that are due leave the document. Otherwise they lose their TTLs, with a warning. An enum
+ * kvctl_exit, said. */
+int kvctl_plan_deadlines(struct kvctl *kvctl,
+                         struct kvctl_document *past,
+                         const struct kvctl_document *present);
+
 struct kvctl_source kvctl_source_of(const struct kvctl *kvctl);
 /* Keys that begin with it; all for "". */
 struct kv_range_spec kvctl_prefix_spec(const char *prefix);

@@ -38,7 +38,10 @@ int kvctl_diff_make(struct kv_arena *arena,
         } else if (order > 0) {
             change = (struct kvctl_change){.kind = KVCTL_CREATE, .to = b};
         }
-        if ((order < 0 && !delete_missing) || (order == 0 && kvctl_entry_equal(a, b))) {
+        change.is_deadline_only = order == 0 && kvctl_entry_equal(a, b);
+        if ((order < 0 && !delete_missing) ||
+            (change.is_deadline_only &&
+             (b->until_ms == 0 || a->expires_at_ms == b->expires_at_ms))) {
             continue;
         }
         diff.changes[diff.n_changes++] = change;
@@ -148,12 +151,6 @@ static void print_element(FILE *file,
     fputc('\n', file);
 }
 
-static bool same(const struct kvctl_element *a, const struct kvctl_element *b)
-{
-    return kvctl_bytes_equal(a->name, b->name) && kvctl_bytes_equal(a->value, b->value) &&
-           a->score == b->score;
-}
-
 /* Without what both begin and end with. */
 static void print_list(FILE *file, const struct kvctl_entry *from, const struct kvctl_entry *to)
 {
@@ -161,11 +158,12 @@ static void print_list(FILE *file, const struct kvctl_entry *from, const struct 
     size_t head = 0;
     size_t tail = 0;
 
-    while (head < shorter && same(&from->elements[head], &to->elements[head])) {
+    while (head < shorter && kvctl_element_equal(&from->elements[head], &to->elements[head])) {
         head++;
     }
-    while (tail < shorter - head && same(&from->elements[from->n_elements - 1 - tail],
-                                         &to->elements[to->n_elements - 1 - tail])) {
+    while (tail < shorter - head &&
+           kvctl_element_equal(&from->elements[from->n_elements - 1 - tail],
+                               &to->elements[to->n_elements - 1 - tail])) {
         tail++;
     }
     for (size_t i = head; i < from->n_elements - tail; i++) {
@@ -185,7 +183,7 @@ static void print_elements(FILE *file, const struct kvctl_entry *from, const str
         const struct kvctl_element *a = i < from->n_elements ? &from->elements[i] : NULL;
         const struct kvctl_element *b = k < to->n_elements ? &to->elements[k] : NULL;
         int order = !a ? 1 : !b ? -1 : kvctl_bytes_compare(a->name, b->name);
-        bool equal = order == 0 && same(a, b);
+        bool equal = order == 0 && kvctl_element_equal(a, b);
 
         if (order <= 0 && !equal) {
             print_element(file, '-', from, a);
@@ -223,6 +221,8 @@ static void print_change(FILE *file, const struct kvctl_change *change)
         print_value(file, entry);
         fputc('\n', file);
         print_all(file, signs[change->kind], entry);
+    } else if (change->is_deadline_only) {
+        fputs(" (its deadline)\n", file);
     } else if (change->from->type != change->to->type || change->from->n_elements == 0 ||
                !shows_elements(entry)) {
         fputs("\n  - ", file);

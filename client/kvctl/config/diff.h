@@ -13,6 +13,7 @@ struct kvctl_change {
     bool slice;                      /* of a list: `to` is what is pushed, whatever `from` holds */
     size_t trim;                     /* and then so many are taken off at the left */
     const struct kvctl_entry *whole; /* of a stream: `to` has a slice of its elements; NULL: all */
+    bool is_deadline_only;           /* the content stays, and the key gets to->until_ms */
 };
 struct kvctl_diff {
     struct kvctl_change *changes; /* in order of keys */

@@ -400,6 +400,7 @@ static int set_entry(struct fetch *fetch, struct kvctl_entry *entry, const struc
     entry->lease_id = pair->lease_id;
     entry->flags = pair->flags;
     entry->ttl_ms = 0;
+    entry->expires_at_ms = pair->expires_at_ms;
     entry->line = pair->elements; /* until the content is read */
     status = copy(fetch, pair->key.data, pair->key.size, &entry->key);
     if (status == 0) {

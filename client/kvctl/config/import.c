@@ -537,31 +537,6 @@ select_scope(struct kvctl *kvctl, struct kv_arena *arena, struct kv_range_spec *
     return KVCTL_OK;
 }
 
-/* A key or field that had an end of its own comes back without one: that time is over. */
-static void forget_expiry(struct kvctl *kvctl,
-                          struct kvctl_document *past,
-                          const struct kvctl_document *present)
-{
-    size_t n_keys = 0;
-
-    for (size_t i = 0; i < past->n_entries; i++) {
-        struct kvctl_entry *entry = &past->entries[i];
-
-        n_keys +=
-            entry->ttl_ms != 0 && entry->lease_id == 0 && !kvctl_document_find(present, entry->key);
-        entry->ttl_ms = 0;
-        for (size_t k = 0; k < entry->n_elements; k++) {
-            entry->elements[k].ttl_ms = 0;
-        }
-    }
-    if (n_keys > 0) {
-        fprintf(kvctl->err,
-                "kvctl rollback: keys that had a TTL, and come back without it: %zu; kvctl expire "
-                "sets one\n",
-                n_keys);
-    }
-}
-
 /* What the scope has now, and had then. */
 static int load_both(struct kvctl *kvctl,
                      const struct kv_range_spec *scope,
@@ -600,7 +575,9 @@ int kvctl_run_rollback(struct kvctl *kvctl)
             count_outside(kvctl, prefix, kvctl_path(kvctl, &arena, prefix), past.revision));
     }
     if (code == KVCTL_OK) {
-        forget_expiry(kvctl, &past, &present);
+        code = kvctl_plan_deadlines(kvctl, &past, &present);
+    }
+    if (code == KVCTL_OK) {
         code = run_diff(kvctl,
                         &scope,
                         &present,

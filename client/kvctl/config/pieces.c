@@ -123,7 +123,7 @@ static struct kvctl_element *list_only(struct pieces *pieces,
         }
         y = k < b->n_elements && kvctl_bytes_equal(b->elements[k].name, x->name) ? &b->elements[k]
                                                                                  : NULL;
-        if (!y || (!by_name && (x->score != y->score || !kvctl_bytes_equal(x->value, y->value)))) {
+        if (!y || (!by_name && !kvctl_element_equal(x, y))) {
             list[n++] = *x;
         }
     }
@@ -227,7 +227,8 @@ static bool begins_with(const struct kvctl_entry *list, const struct kvctl_entry
 static int apply_large(struct pieces *pieces, const struct kvctl_change *whole)
 {
     const struct kvctl_entry *to = whole->to;
-    struct kvctl_change change = {whole->kind, whole->from, to, true, 0, to};
+    struct kvctl_change change = {
+        .kind = whole->kind, .from = whole->from, .to = to, .slice = true, .whole = to};
     struct kvctl_entry now = is_same_type(whole) ? *whole->from : (struct kvctl_entry){0};
     struct kvctl_entry old = now;
     struct kvctl_element *elements = to->elements;
@@ -274,7 +275,7 @@ bool kvctl_may_be_unfinished(const struct kvctl_entry *present, const struct kvc
 
 static bool is_large(const struct kvctl_change *change)
 {
-    return change->to && change->to->n_elements > 0 &&
+    return change->to && change->to->n_elements > 0 && !change->is_deadline_only &&
            (kvctl_has_pieces(change->to) || weigh(change) > PIECE_BYTES);
 }
 

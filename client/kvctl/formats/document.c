@@ -272,6 +272,12 @@ static uint64_t compared_flags(const struct kvctl_entry *entry)
     return entry->flags == KV_JSON_MARK ? 0 : entry->flags;
 }
 
+bool kvctl_element_equal(const struct kvctl_element *a, const struct kvctl_element *b)
+{
+    return kvctl_bytes_equal(a->name, b->name) && kvctl_bytes_equal(a->value, b->value) &&
+           a->score == b->score && !a->has_other_ttl && !b->has_other_ttl;
+}
+
 bool kvctl_entry_equal(const struct kvctl_entry *a, const struct kvctl_entry *b)
 {
     if (a->type != b->type || a->counter != b->counter || a->n_elements != b->n_elements ||
@@ -279,11 +285,7 @@ bool kvctl_entry_equal(const struct kvctl_entry *a, const struct kvctl_entry *b)
         return false;
     }
     for (size_t i = 0; i < a->n_elements; i++) {
-        const struct kvctl_element *x = &a->elements[i];
-        const struct kvctl_element *y = &b->elements[i];
-
-        if (!kvctl_bytes_equal(x->name, y->name) || !kvctl_bytes_equal(x->value, y->value) ||
-            x->score != y->score) {
+        if (!kvctl_element_equal(&a->elements[i], &b->elements[i])) {
             return false;
         }
     }

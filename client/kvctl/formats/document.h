@@ -41,8 +41,11 @@ struct kvctl_element {
     struct kv_bytes name;
     struct kv_bytes value;
     double score;
-    int64_t ttl_ms; /* of a field, that remains; 0: none */
+    int64_t ttl_ms;     /* of a field, that remains; 0: none */
+    bool has_other_ttl; /* than the field in the cluster, so a rollback writes it */
 };
+
+enum { KVCTL_NO_DEADLINE = -1 };
 
 struct kvctl_entry {
     struct kv_bytes key;
@@ -52,8 +55,12 @@ struct kvctl_entry {
     struct kvctl_element *elements; /* of hash, set and zset in the order of their names */
     size_t n_elements;
     size_t capacity;
-    int64_t mod_revision; /* in the cluster; 0: read from a file */
-    int64_t ttl_ms;       /* that remains; 0: none */
+    int64_t mod_revision;  /* in the cluster; 0: read from a file */
+    int64_t ttl_ms;        /* that remains; 0: none */
+    int64_t expires_at_ms; /* in cluster time; 0: none, or read from a file */
+    /* The deadline that a write gives the key: a Unix time, or KVCTL_NO_DEADLINE. 0: a key that
+     * exists keeps its own, and a new one gets ttl_ms. */
+    int64_t until_ms;
     int64_t lease_id;
     uint64_t flags; /* of a string */
     size_t line;    /* of the file; 0: not known */
@@ -143,7 +150,9 @@ bool kvctl_bytes_equal(struct kv_bytes a, struct kv_bytes b);
 bool kvctl_has_prefix(struct kv_bytes key, struct kv_bytes prefix);
 /* Whether it is a path without its slash: it ends with a letter or digit. */
 bool kvctl_is_path(struct kv_bytes prefix);
-/* The same type, content and flags; revisions and expiry, of fields too, do not count. */
+/* The same name, value and score; of the expiry only has_other_ttl counts. */
+bool kvctl_element_equal(const struct kvctl_element *a, const struct kvctl_element *b);
+/* The same type, flags and elements; revisions and the key's expiry do not count. */
 bool kvctl_entry_equal(const struct kvctl_entry *a, const struct kvctl_entry *b);
 /* Keeps what is wrong on a line of the file; the first time of each only. KV_INVALID. */
 int kvctl_wrong(struct kvctl_document *document, size_t line, const char *format, ...)

@@ -48,6 +48,18 @@ def test_a_time_is_a_revision_of_the_shard_that_has_the_key(cluster, ctl):
     assert refused.returncode == 1 and "write home/" in refused.stderr
 
 
+def test_a_rollback_keeps_the_deadline_on_each_shard(cluster, ctl):
+    owners = cluster.owners()
+    for shard in 1, 2, 3:
+        key = next(key for n in range(100) if owners[slot_of(key := f"{{d{n}}}/k")] == shard)
+        then = json.loads(ctl("put", key, "x", "--ttl", "1h", "--json"))["revision"]
+        before = json.loads(ctl("history", key, "--json"))["versions"][-1]
+        ctl("del", key)
+        ctl("rollback", key, "--to", then, "--keep-ttl")
+        after = json.loads(ctl("history", key, "--json"))["versions"][-1]
+        assert after["expires_at_ms"] == before["expires_at_ms"]
+
+
 def test_ranges_cover_all_shards(ctl):
     keys = fill(ctl, "r/", 2500)
     assert ctl("ls", "r/").split() == keys
