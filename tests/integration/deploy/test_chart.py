@@ -3,10 +3,12 @@
 import itertools
 import json
 import re
+import shutil
 import subprocess
 
 import namespaces
 import pytest
+import released_build
 import yaml
 from helm_chart import IMAGE, LOCAL, PASSWORD, Release, render, specs
 from control_plane import CHART, ControlPlane, Namespace
@@ -464,6 +466,33 @@ def test_a_release_of_the_former_chart_gets_the_new_values(release, s3, tmp_path
     assert release.setting("cache-prefix") == "-a $$b/"
     assert release.setting("lease-limit") == "2000000"
     lose_all_but_the_key(release, s3, restore)
+
+
+def test_the_chart_runs_the_image_of_its_first_release(release):
+    """--reuse-values keeps a former image.tag."""
+    if ELEVENTH not in released_build.WANTED:
+        pytest.skip("only with all releases")
+    image = release.kubelet.image
+    shutil.copytree(released_build.build_once(ELEVENTH) / "bin", image / "usr/bin",
+                    dirs_exist_ok=True)
+    (image / "usr/libexec/kvd-offsite").unlink()
+    (image / "usr/libexec/kvd-backup").write_bytes(subprocess.check_output(
+        ["git", "show", f"{ELEVENTH.commit}:deploy/kvd-backup"], cwd=ROOT))
+    release.install("replicas=1,shards=2,image.tag=0.11.0,backup.claim=backups,sentinel=true,"
+                    f"settings.data-limit=100MiB,{SECURE},{CERTIFICATES}")
+    release.wait_for_jobs()
+    controllers = [pod for pod in release.kubelet.history if "controller" in pod.name]
+
+    def has_started(pod):
+        assert not pod.exit_codes, pod.log.read_text()
+        return "shard 2: node 1 leads" in pod.log.read_text()
+
+    assert len(controllers) == 2
+    release.wait(lambda: all(map(has_started, controllers)), "the controllers know shard 2")
+    assert release.setting("data-limit", "--shard=2") == str(100 << 20)
+    release.back_up()
+    release.upgrade("backup.noHistory=true")
+    assert "change image.tag" in release.back_up(fails=True)
 
 
 def apply_released(release, folder):

@@ -12,6 +12,10 @@ touch restoring
 echo 1 >founders
 sync restoring founders .
 if [ -n "${KVD_BACKUP_REMOTE:-}" ]; then
+    if [ ! -e /usr/libexec/kvd-offsite ]; then
+        echo "restore.remote needs an image of 0.12.0 or newer: change image.tag" >&2
+        exit 1
+    fi
     /usr/libexec/kvd-offsite fetch /backups "$BACKUP_NAME"
 fi
 # Its output explains a start without the chart.

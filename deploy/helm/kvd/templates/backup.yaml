@@ -18,17 +18,19 @@ spec:
             - name: backup
               {{- include "kvd.container" . | nindent 14 }}
               {{- include "kvd.nodeResources" . | nindent 14 }}
-              {{- if not .Values.backup.remote }}
+              {{- if not (or .Values.backup.remote .Values.backup.noHistory) }}
               command: [/usr/libexec/kvd-backup]
               {{- else }}
-              # An older image would ignore the remote, and report a backup.
+              # An older image would ignore these values, and report a backup.
               command:
                 - sh
                 - -c
                 - |
                   [ -e /usr/libexec/kvd-offsite ] && exec /usr/libexec/kvd-backup
-                  echo "backup.remote needs an image of 0.12.0 or newer: change image.tag" >&2
+                  echo "backup.remote and backup.noHistory need an image of 0.12.0 or newer: change image.tag" >&2
                   exit 1
+              {{- end }}
+              {{- if .Values.backup.remote }}
               envFrom:
                 - secretRef: {name: {{ quote .Values.backup.rcloneSecret }}}
               {{- end }}

@@ -35,7 +35,15 @@ spec:
       containers:
         - name: controller
           # After an upgrade, the version for links becomes active long after the Job has ended.
-          command: [kvctl, shard, controller, --link]
+          # An image of 0.11.0 has no links.
+          command:
+            - sh
+            - -c
+            - |
+              case $(kvctl shard controller --help) in
+              *--link*) exec kvctl shard controller --link ;;
+              *) exec kvctl shard controller ;;
+              esac
           env:
             - {name: KVCTL_ENDPOINTS, value: "{{ $name }}:4700,{{ $name }}-shards:4700"}
             {{- include "kvd.login" . | nindent 12 }}
