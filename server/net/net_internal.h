@@ -318,6 +318,7 @@ struct kv_server {
     atomic_uint status_version;
     _Atomic uint64_t connections;
     _Atomic uint64_t claimed_bytes; /* by large writes that run one after the other (RE4) */
+    _Atomic uint64_t ahead_bytes;   /* of the chunks of all connections (pipeline/read_ahead.h) */
     struct kv_server_sockets sockets;
     atomic_uint n_newcomers;             /* of these: a handshake is in progress, or awaited */
     _Atomic(struct kv_net_room *) rooms; /* that are awaited and were made; told with the wake */

@@ -432,6 +432,8 @@ void kv_relief_tick(struct kv_net_thread *thread)
         (int64_t)kv_budget_charged(KV_BUDGET_REPLIES) - (int64_t)kv_net_read_replies_max();
     const int64_t all_over =
         (int64_t)kv_budget_client_bytes() - (int64_t)(kv_budget_client_share() / 2);
+    /* Input that was read ahead may fill that half. It is no reason to close a connection. */
+    const int64_t held_over = all_over - (int64_t)atomic_load(&thread->server->ahead_bytes);
 
     if (is_short || kv_budget_is_idle()) {
         trim_all(thread);
@@ -439,7 +441,7 @@ void kv_relief_tick(struct kv_net_thread *thread)
     if (kv_budget_is_idle()) {
         kv_net_batch_free_spare(thread);
     }
-    close_fullest(thread, replies_over > all_over ? replies_over : all_over, has_stopped_reading);
+    close_fullest(thread, replies_over > held_over ? replies_over : held_over, has_stopped_reading);
     if (!kv_dlist_is_empty(&thread->memory.awaiting)) {
         take_old_places(thread);
     }

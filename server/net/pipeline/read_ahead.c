@@ -10,10 +10,8 @@
 #include <sys/ioctl.h>
 
 enum {
-    /* The output has made no progress for so long: input is read, ... */
+    /* The output has made no progress for so long: input is read. */
     STALL_MS = 100,
-    /* ... or refused if there is no memory for it. A client that only reads slowly is slowed. */
-    REFUSE_MS = 1000,
     /* One connection may have this part of the clients' memory. */
     SHARE = 4,
 };
@@ -32,12 +30,14 @@ static struct chunk *open_chunk(const struct kv_conn_ahead *ahead)
 }
 
 /* The input may have a password. */
-static void free_first(struct kv_conn_ahead *ahead)
+static void free_first(struct kv_conn *conn)
 {
+    struct kv_conn_ahead *ahead = &conn->ahead;
     struct chunk *first = KV_DLIST_FIRST(&ahead->chunks, struct chunk, link);
 
     kv_dlist_remove(&ahead->chunks, &first->link);
     ahead->bytes -= sizeof *first;
+    atomic_fetch_sub(&conn->thread->server->ahead_bytes, sizeof *first);
     kv_crypto_cleanse(first->bytes, first->size);
     free(first);
 }
@@ -45,7 +45,7 @@ static void free_first(struct kv_conn_ahead *ahead)
 void kv_ahead_drop(struct kv_conn *conn)
 {
     while (conn->ahead.bytes > 0) {
-        free_first(&conn->ahead);
+        free_first(conn);
     }
 }
 
@@ -73,7 +73,8 @@ static bool is_stalled(const struct kv_conn *conn, uint64_t now_ms, unsigned ms)
 
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf)
 {
-    struct kv_conn_ahead *ahead = &((struct kv_conn *)handle->data)->ahead;
+    struct kv_conn *conn = handle->data;
+    struct kv_conn_ahead *ahead = &conn->ahead;
     struct chunk *chunk = open_chunk(ahead);
 
     (void)suggested;
@@ -81,6 +82,7 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf)
         chunk->size = chunk->taken = 0;
         kv_dlist_append(&ahead->chunks, &chunk->link);
         ahead->bytes += sizeof *chunk;
+        atomic_fetch_add(&conn->thread->server->ahead_bytes, sizeof *chunk);
     }
     *ret_buf = chunk ? uv_buf_init(chunk->bytes + chunk->size,
                                    (unsigned)(sizeof chunk->bytes - chunk->size))
@@ -128,8 +130,12 @@ void kv_ahead_tick(struct kv_conn *conn, uint64_t now_ms)
         !is_stalled(conn, now_ms, STALL_MS) || !socket_has_input(conn)) {
         return;
     }
-    if (!has_room(ahead) && is_stalled(conn, now_ms, REFUSE_MS)) {
+    /* A client may only pause its reading, so it has the whole time limit. After that it probably
+     * blocks in a send. Dropping its input lets it read the answers, within a second limit. */
+    if (!has_room(ahead) &&
+        is_stalled(conn, now_ms, conn->thread->server->options.frame_timeout_ms)) {
         ahead->is_refused = true;
+        ahead->read_ms = now_ms;
         kv_ahead_drop(conn);
     }
     ahead->is_reading =
@@ -150,7 +156,7 @@ ssize_t kv_ahead_take(struct kv_conn *conn, uv_buf_t to)
     memcpy(to.base, first->bytes + first->taken, size);
     first->taken += size;
     if (first->taken == first->size) {
-        free_first(&conn->ahead);
+        free_first(conn);
     }
     return (ssize_t)size;
 }

@@ -16,10 +16,10 @@ struct kv_conn;
 struct kv_conn_ahead {
     struct kv_dlist chunks; /* the oldest first */
     size_t bytes;           /* of their memory */
-    uint64_t read_ms;       /* a chunk has last got bytes */
+    uint64_t read_ms;       /* a chunk has last got bytes, or the input was refused */
     bool is_reading;
     bool has_end;    /* the input ends after the chunks */
-    bool is_refused; /* it did not fit: all further input is dropped */
+    bool is_refused; /* it did not fit in time: all further input is dropped */
 };
 
 /* Tells whether the connection's next input is here, and not in the socket. */
