@@ -31,6 +31,10 @@ enum kv_since {
     KV_SINCE_STREAM_EVICTION = 13,
     /* The commands with KV_OVERDRAWS run in a full store. */
     KV_SINCE_OVERDRAFT = 13,
+    /* A full cache keeps some spare messages. */
+    KV_SINCE_KEPT_MESSAGES = 13,
+    /* Protected keys and leases have a reserve above the data limit. */
+    KV_SINCE_PROTECTED_RESERVE = 13,
 };
 
 struct kv_gate {

@@ -1,5 +1,5 @@
 /* Eviction: the keys of the cache make room, the least recently used first
- * (docs/internals/eviction.md). Spare messages go before them. Each choice depends on the state.
+ * (docs/internals/eviction.md). Most spare messages go first. Each choice depends on the state.
  *
  * The order is approximate. The oldest eighth of a sample is evicted, so the keys need no index
  * by their last use. */
@@ -22,6 +22,8 @@ enum {
 /* Of spare messages after one entry: at least 10 MiB, in about 50 ms. It changes only with a
  * version of the machine. */
 enum { SPARE_DROPS_MAX = 262144 };
+/* Of spare messages in a full cache. It too changes only with a version. */
+enum { SPARE_KEPT_BYTES = 4 * KV_MIB };
 
 /* Of the data limit: the room for history while most evicted values are short, so that no client
  * reads them. The least is twice what long events keep. These too change only with a version. */
@@ -286,7 +288,7 @@ static bool has_cache(const struct kv_machine *machine)
 
 /* ---------------------------------------------------------------- spare messages */
 
-/* A cache evicts above its fill limit, so no spare message may stay there. */
+/* A cache evicts above its fill limit. */
 static uint64_t spare_room(const struct kv_machine *machine)
 {
     const uint64_t room = kv_machine_spare_room(machine);
@@ -299,6 +301,19 @@ static uint64_t spare_room(const struct kv_machine *machine)
                : room;
 }
 
+/* Returns the bytes of spare messages that stay while a cache has keys to evict. They take at most
+ * half of the room above the fill limit, so they cost the cache no key. */
+static uint64_t spare_kept(const struct kv_machine *machine)
+{
+    const struct demand cache = {.scope = kv_machine_cache_scope(machine)};
+    const uint64_t above =
+        kv_settings_data_limit(&machine->settings) - fill_limit(&machine->settings);
+
+    return kv_machine_has(machine, KV_SINCE_KEPT_MESSAGES) && has_keys(machine, &cache)
+               ? kv_min_u64(SPARE_KEPT_BYTES, above / 2)
+               : 0;
+}
+
 static bool has_excess_topics(const struct kv_machine *machine)
 {
     return machine->topics.spare_topics > 0 &&
@@ -307,14 +322,17 @@ static bool has_excess_topics(const struct kv_machine *machine)
 
 static bool must_drop_spare(const struct kv_machine *machine)
 {
-    return machine->topics.spare_bytes > 0 &&
-           (has_excess_topics(machine) || machine->topics.spare_bytes > spare_room(machine));
+    const uint64_t bytes = machine->topics.spare_bytes;
+
+    return bytes > 0 && (has_excess_topics(machine) ||
+                         (bytes > spare_room(machine) && bytes > spare_kept(machine)));
 }
 
 static void drop_spare(struct kv_machine *machine)
 {
     struct kv_topics *topics = &machine->topics;
-    const uint64_t room = spare_room(machine), before = topics->spare_bytes;
+    const uint64_t room = kv_max_u64(spare_room(machine), spare_kept(machine));
+    const uint64_t before = topics->spare_bytes;
 
     for (size_t n = 0;
          n < SPARE_DROPS_MAX && (topics->spare_bytes > room || has_excess_topics(machine));) {
@@ -337,6 +355,7 @@ void kv_machine_evict(struct kv_machine *machine)
 {
     const uint64_t n_changes =
         kv_history_end_sequence(&machine->store.history) - machine->entry_sequence;
+    const uint64_t evictions_before = machine->store.cache.evictions;
     struct demand demand;
 
     if (must_drop_spare(machine)) {
@@ -356,6 +375,11 @@ void kv_machine_evict(struct kv_machine *machine)
     }
     kv_machine_count_revision(machine);
     kv_changes_report(machine, NULL);
+    /* The cache may have lost its last key. */
+    if (machine->store.cache.evictions != evictions_before &&
+        kv_machine_has(machine, KV_SINCE_KEPT_MESSAGES) && must_drop_spare(machine)) {
+        drop_spare(machine);
+    }
 }
 
 void kv_machine_evict_for_bytes(struct kv_machine *machine, uint64_t more, uint64_t most)

@@ -165,6 +165,9 @@ int kv_machine_check_space(const struct kv_machine *machine,
 int kv_machine_check_room(const struct kv_machine *machine,
                           uint64_t bytes,
                           struct kv_refusal *refusal) KV_MUST_CHECK;
+/* The same for a new lease. It may use the reserve of protected keys, whose locks need leases. */
+int kv_machine_check_lease_room(const struct kv_machine *machine,
+                                struct kv_refusal *refusal) KV_MUST_CHECK;
 
 /* --- evict.c --- */
 static inline struct kv_cache_scope kv_machine_cache_scope(const struct kv_machine *machine)

@@ -74,7 +74,7 @@ bool kv_machine_keeps_oldest_events(const struct kv_machine *machine);
 int64_t kv_machine_cluster_time_ms(const struct kv_machine *machine);
 uint64_t kv_machine_applied_index(const struct kv_machine *machine);
 const struct kv_machine_settings *kv_machine_settings_of(const struct kv_machine *machine);
-/* Tells whether the live data alone exceeds the data limit, with nothing to evict. */
+/* Tells whether the live data alone exceeds the limit and the reserve, with nothing to evict. */
 bool kv_machine_is_overfull(const struct kv_machine *machine);
 /* Returns what the data limit of a version counts of the present state, without history. */
 uint64_t kv_machine_held_bytes_in(const struct kv_machine *machine, uint32_t version);

@@ -16,6 +16,8 @@ enum { KEY_BYTES = 40 };
 /* Above the limit, for scripts with the flag allow-oom and for the history of a move. It is little
  * beside the memory that the smallest node keeps free for a command. */
 enum { OVERDRAFT_BYTES = 4 * KV_MIB };
+/* Above the limit too, for protected keys: this share of the limit, and at most so many bytes. */
+enum { RESERVE_SHARE = 16, RESERVE_BYTES_MAX = 4 * KV_MIB };
 
 static uint64_t counted_part(struct kv_weight weight, uint32_t version)
 {
@@ -106,11 +108,27 @@ void kv_machine_update_data_room(struct kv_machine *machine)
     }
 }
 
+static uint64_t reserve_bytes(const struct kv_machine *machine, uint64_t limit)
+{
+    return machine->store.cache.protected.n > 0 &&
+                   kv_machine_has(machine, KV_SINCE_PROTECTED_RESERVE)
+               ? kv_min_u64(limit / RESERVE_SHARE, RESERVE_BYTES_MAX)
+               : 0;
+}
+
+/* Returns the most that protected keys and leases can have taken of the reserve. */
+static uint64_t reserve_used_bytes(const struct kv_machine *machine, uint64_t limit)
+{
+    return kv_min_u64(reserve_bytes(machine, limit),
+                      machine->store.cache.protected_bytes + kv_leases_bytes(&machine->leases));
+}
+
 bool kv_machine_is_overfull(const struct kv_machine *machine)
 {
     const uint64_t limit = kv_settings_data_limit(&machine->settings);
 
-    return limit != 0 && kv_machine_live_bytes(machine) > limit &&
+    return limit != 0 &&
+           kv_machine_live_bytes(machine) > limit + reserve_used_bytes(machine, limit) &&
            !kv_machine_must_evict(machine) && kv_machine_evictable_stream_bytes(machine) == 0;
 }
 
@@ -192,6 +210,33 @@ void kv_machine_note_overdraft(struct kv_machine *machine, uint64_t live_before)
     }
 }
 
+/* Tells whether the reserve has room, if the store would hold so many bytes. The overdraft of other
+ * keys cannot take it from protected keys that are smaller than the reserve. */
+static bool
+fits_reserve(const struct kv_machine *machine, uint64_t limit, uint64_t holds, uint64_t more)
+{
+    const uint64_t reserve = reserve_bytes(machine, limit);
+
+    return holds + more <= limit + reserve || reserve_used_bytes(machine, limit) + more < reserve;
+}
+
+/* Tells whether a command may grow the live data by so much, although that exceeds the limit. */
+static KV_APART bool may_exceed(const struct kv_machine *machine,
+                                const struct kv_store_point *point,
+                                uint64_t holds,
+                                uint64_t growth)
+{
+    const struct kv_store *store = &machine->store;
+    const uint64_t limit = kv_settings_data_limit(&machine->settings);
+
+    if (store->cache.protected_bytes >= point->protected_bytes + growth &&
+        fits_reserve(machine, limit, holds, 0)) {
+        return true;
+    }
+    return holds <= limit + reserve_used_bytes(machine, limit) + OVERDRAFT_BYTES &&
+           (machine->may_overdraw || growth <= store->overdrawn_bytes - point->overdrawn_bytes);
+}
+
 KV_INLINE int kv_machine_check_space(const struct kv_machine *machine,
                                      const struct kv_store_point *point,
                                      uint64_t live_before,
@@ -207,10 +252,7 @@ KV_INLINE int kv_machine_check_space(const struct kv_machine *machine,
         return 0;
     }
     unchanged = live_before + tolerance(machine, point);
-    if (live <= unchanged ||
-        (live + other <= limit + OVERDRAFT_BYTES &&
-         (machine->may_overdraw ||
-          live - unchanged <= machine->store.overdrawn_bytes - point->overdrawn_bytes))) {
+    if (live <= unchanged || may_exceed(machine, point, live + other, live - unchanged)) {
         return 0;
     }
     return no_space(machine, live_before + other, live + other, refusal);
@@ -227,4 +269,13 @@ int kv_machine_check_room(const struct kv_machine *machine,
         return 0;
     }
     return no_space(machine, holds, holds + bytes, refusal);
+}
+
+int kv_machine_check_lease_room(const struct kv_machine *machine, struct kv_refusal *refusal)
+{
+    const uint64_t limit = kv_settings_data_limit(&machine->settings);
+
+    return fits_reserve(machine, limit, kv_machine_held_bytes(machine), KV_LEASE_COST_BYTES)
+               ? 0
+               : kv_machine_check_room(machine, KV_LEASE_COST_BYTES, refusal);
 }

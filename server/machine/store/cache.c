@@ -6,6 +6,7 @@
 #include "proto/keyspace.h"
 #include "server/machine/store/bounds.h"
 #include "server/machine/store/deadlines.h"
+#include "server/machine/store/pack/weight.h"
 #include "server/machine/store/store.h"
 
 #include <stdlib.h>
@@ -54,7 +55,25 @@ uint64_t kv_cache_count(const struct kv_store *store, struct kv_slice prefix, ui
     return (bounds.has_end ? kv_tree_rank(tree, bounds.end) : kv_tree_count(tree)) - *ret_first;
 }
 
-/* Counts the live keys of a prefix in or out, unless they are protected. */
+static void add_protected_bytes(struct kv_cache *cache, const struct kv_record *key, int by)
+{
+    const struct kv_weight weight = kv_weight_of(key);
+
+    cache->protected_bytes += (uint64_t)by * (weight.bytes - weight.excess_bytes);
+}
+
+KV_APART bool
+kv_cache_note_protected(struct kv_cache *cache, const struct kv_record *record, int by)
+{
+    if (record->is_element || !kv_protected_has(&cache->protected, kv_record_key(record))) {
+        return false;
+    }
+    add_protected_bytes(cache, record, by);
+    return true;
+}
+
+/* Counts the live keys of an unlisted prefix as unprotected (1) or as protected (-1), unless
+ * another prefix protects them. */
 static void note_prefix(struct kv_store *store, struct kv_slice prefix, int by)
 {
     const size_t mark = kv_copies_mark(&store->copies);
@@ -63,8 +82,14 @@ static void note_prefix(struct kv_store *store, struct kv_slice prefix, int by)
 
     kv_tree_seek(&store->tree, prefix, &cursor);
     for (uint64_t n = kv_cache_count(store, prefix, &first); n > 0; n--) {
+        const struct kv_record *key;
+
         kv_tree_skip_dead(&cursor, true);
-        kv_cache_note_live(&store->cache, kv_tree_cursor_get(&cursor), by);
+        key = kv_tree_cursor_get(&cursor);
+        if (!kv_protected_has(&store->cache.protected, kv_record_key(key))) {
+            kv_cache_note_live(&store->cache, key, by);
+            add_protected_bytes(&store->cache, key, -by);
+        }
         kv_tree_next(&cursor);
         kv_copies_rewind(&store->copies, mark);
         store->work++;
@@ -298,10 +323,13 @@ void kv_cache_check_invariants(const struct kv_store *store)
 
     kv_tree_seek_first(&store->tree, &cursor);
     for (const struct kv_record *key; (key = kv_tree_cursor_get(&cursor)); kv_tree_next(&cursor)) {
-        kv_cache_note_live(&counted, key, !key->tombstone);
+        if (!key->tombstone) {
+            kv_cache_note_live(&counted, key, 1);
+        }
     }
     KV_ASSERT(counted.n_by_redis == store->cache.n_by_redis);
     KV_ASSERT(counted.n_volatile == store->cache.n_volatile);
+    KV_ASSERT(counted.protected_bytes == store->cache.protected_bytes);
     kv_tree_check_invariants(&store->cache.uses);
     kv_tree_seek(&store->cache.uses, kv_slice_of(NULL, 0), &cursor);
     for (const struct kv_record *use; (use = kv_tree_cursor_get(&cursor)); kv_tree_next(&cursor)) {

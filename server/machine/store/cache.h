@@ -41,6 +41,7 @@ struct kv_cache {
     struct kv_protected protected; /* their keys are in no cache */
     /* Live keys with by_redis that are not protected; those of them with a TTL. */
     uint64_t n_by_redis, n_volatile;
+    uint64_t protected_bytes; /* of the live protected keys, as the data limit counts them */
 
     /* Not of the state. */
     struct kv_cache_scope read_scope; /* the running command notes its reads of these keys */
@@ -75,11 +76,14 @@ void kv_cache_nth_many(const struct kv_store *store,
                        const uint64_t *numbers,
                        size_t n,
                        const struct kv_record **ret_records);
+/* The part of kv_cache_note_live() for protected keys. False: the record is not one. */
+bool kv_cache_note_protected(struct kv_cache *cache, const struct kv_record *record, int by);
 /* Counts a record that becomes live (1), or stops being so (-1). */
 static inline void
 kv_cache_note_live(struct kv_cache *cache, const struct kv_record *record, int by)
 {
-    if (record->by_redis && !kv_protected_has(&cache->protected, kv_record_key(record))) {
+    if (!(cache->protected.n > 0 && kv_cache_note_protected(cache, record, by)) &&
+        record->by_redis) {
         cache->n_by_redis += (uint64_t)by;
         cache->n_volatile += record->has_expiry ? (uint64_t)by : 0;
     }

@@ -32,6 +32,7 @@ void kv_store_save(const struct kv_store *store, struct kv_store_point *ret_poin
     ret_point->made_bytes = store->held.made_bytes;
     ret_point->overdrawn_bytes = store->overdrawn_bytes;
     ret_point->deleted_bytes = store->past.deleted_bytes;
+    ret_point->protected_bytes = store->cache.protected_bytes;
     ret_point->n_notices = store->notices.n;
     ret_point->named_until = store->notices.named_until;
 }

@@ -320,6 +320,7 @@ struct kv_store_point {
     uint64_t made_bytes;
     uint64_t overdrawn_bytes;
     uint64_t deleted_bytes;
+    uint64_t protected_bytes;
     size_t n_notices;
     uint64_t named_until;
 };

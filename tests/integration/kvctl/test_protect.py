@@ -101,4 +101,44 @@ def test_publish_stops_no_write_and_evicts_no_key(node, policy):
         subscriber.read()
         assert client.call("PUBLISH", "news", payload) == b":1\r\n"
         assert decode(subscriber.read()) == [b"message", b"news", payload]
-        wait_until(lambda: node.metrics()["kvd_topic_bytes"] < MIB // 10, "the messages are gone")
+        # A cache keeps messages in half of the room for history, which is an eighth here.
+        most = MIB // 10 if policy == "noeviction" else 4 * MIB // 16 + 1
+        wait_until(lambda: node.metrics()["kvd_topic_bytes"] < most, "the messages are gone")
+
+
+def test_a_full_cache_retains_recent_messages(node):
+    messages = [f"message {i:02}" for i in range(20)]
+    with node.redis() as client:
+        def write(numbers):
+            assert set(ask(client, [["SET", i, b"v" * 100_000] for i in numbers])) == {OK}
+
+        assert say(client, f"CONFIG SET maxmemory {64 * MIB} maxmemory-policy allkeys-lru") == OK
+        write(range(800))
+        ask(client, [["PUBLISH", "news", message] for message in messages])
+        write(range(800, 1600))
+        assert decode(say(client, "DBSIZE")) < 800
+        assert node.metrics()["kvd_topic_bytes"] > 0
+        printed = run(node, "subscribe", "news", "--last=20", "--count=20", "--output=value")[0]
+        assert printed.splitlines() == messages
+
+        ask(client, [["PUBLISH", i % 100, b"m" * 10_000] for i in range(1000)])
+        write(range(1600, 1700))
+        assert 4 * MIB - 11_000 < node.metrics()["kvd_topic_bytes"] <= 4 * MIB
+
+
+def test_protected_keys_are_written_in_a_full_store(node):
+    run(node, "protect", "app/")
+    with node.redis() as client:
+        assert say(client, f"CONFIG SET maxmemory {4 * MIB} maxmemory-policy noeviction") == OK
+        for size in 20_000, 100, 1:
+            answers = ask(client, [["SET", f"{size}:{i}", b"v" * size] for i in range(300)])
+            assert answers[-1].startswith(b"-OOM")
+        run(node, "put", "app/host", "db.example" * 1000)
+        run(node, "put", "app/leader", "a", "--ttl=1h")
+        lease = node.call(lease_grant=kv.LeaseGrant(ttl_ms=60_000))
+        assert lease.code == kv.OK
+        assert say(client, "SET other 1").startswith(b"-OOM")
+        for key in "app/port", "100:0":
+            assert ask(client, [["MULTI"], ["SET", key, b"w" * 100], ["EXEC"]]) == [
+                OK, b"+QUEUED\r\n", b"*1\r\n" + OK]
+        assert client.call("SET", "app/large", b"v" * MIB).startswith(b"-OOM")

@@ -172,7 +172,7 @@ static int check_grant(struct kv_machine *machine, uint64_t ttl_ms, struct kv_an
         return KV_BUSY;
     }
     kv_machine_evict_for_bytes(machine, KV_LEASE_COST_BYTES, UINT64_MAX);
-    return kv_machine_check_room(machine, KV_LEASE_COST_BYTES, &answer->refusal);
+    return kv_machine_check_lease_room(machine, &answer->refusal);
 }
 
 /* A lease without an owner becomes the caller's. */

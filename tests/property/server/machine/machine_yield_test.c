@@ -8,7 +8,12 @@
 #define MACHINE (rig.rig.machine)
 #define TOPICS (rig.rig.machine->topics)
 
-enum { LIMIT_BYTES = 64000 };
+enum {
+    LIMIT_BYTES = 64000,
+    KEPT_BYTES = LIMIT_BYTES / 16,    /* of spare messages in a full cache */
+    RESERVE_BYTES = LIMIT_BYTES / 16, /* of protected keys */
+    KEY_BYTES = 250,                  /* more than put() adds */
+};
 
 static struct access_rig rig;
 
@@ -117,9 +122,8 @@ static void channels_take_no_room_from_keys(void **state)
     ASK(NO_SPACE, "publish { topic: 'own' payload: '%0400u' }", 0);
 }
 
-static void channels_evict_no_key(void **state)
+static void fill_cache_beside_channels(void)
 {
-    (void)state;
     set("data-limit", LIMIT_BYTES);
     set("maxmemory-policy", KV_EVICTION_ALLKEYS_LRU);
     put_keys("a", 100, "by_redis: 1");
@@ -128,7 +132,38 @@ static void channels_evict_no_key(void **state)
     for (unsigned i = 0; MACHINE->store.cache.evictions == 0; i++) {
         assert_int_equal(put("b", i, "by_redis: 1"), KV__CODE__OK);
     }
+}
+
+static void channels_evict_no_key(void **state)
+{
+    unsigned n_keys;
+
+    rig.rig.version = 12;
+    fill_cache_beside_channels();
     assert_int_equal(TOPICS.spare_bytes, 0);
+    n_keys = count("a") + count("b");
+
+    tear_down(state);
+    set_up(state);
+    fill_cache_beside_channels();
+    assert_in_range(TOPICS.spare_bytes, KEPT_BYTES - 500, KEPT_BYTES);
+    assert_int_equal(count("a") + count("b"), n_keys);
+}
+
+/* The large write takes all free room until the end of its entry. */
+static void a_full_cache_keeps_the_newest_messages(void **state)
+{
+    (void)state;
+    set("data-limit", LIMIT_BYTES);
+    set("maxmemory-policy", KV_EVICTION_ALLKEYS_LRU);
+    put_keys("a", 400, "by_redis: 1");
+    flood(1, 5);
+    put_keys("b", 400, "by_redis: 1");
+    ASK(OK, "put { key: 'large' value: '%0*u' } by_redis: 1", 3 * KEPT_BYTES, 0);
+    assert_int_equal(retained("ch0"), 5);
+    assert_false(kv_machine_must_evict(MACHINE));
+    (void)fill();
+    assert_int_equal(retained("ch0"), 0);
 }
 
 static void the_oldest_messages_go_and_history_stays(void **state)
@@ -241,6 +276,109 @@ static void prefixes_have_limits(void **state)
     machine_rig_reload(&rig.rig);
 }
 
+/* Returns how many keys of the prefix the store takes. */
+static unsigned overfill(const char *prefix)
+{
+    unsigned n = 0;
+
+    while (put(prefix, n, "") == KV__CODE__OK) {
+        n++;
+    }
+    assert_int_equal(rig.reply->code, KV__CODE__NO_SPACE);
+    return n;
+}
+
+static void the_reserve_is_for_protected_keys_alone(void **state)
+{
+    unsigned n_keys;
+
+    (void)state;
+    set("data-limit", LIMIT_BYTES);
+    put_keys("app/old", 50, "");
+    n_keys = fill();
+    ASK(OK, "delete { ranges { start: 'k' special: 1 } }");
+    protect("app/");
+    assert_int_equal(fill(), n_keys);
+    ASK(NO_SPACE,
+        "txn { then { put { key: 'app/a' } } then { put { key: 'z' value: '%0300u' } } }",
+        0);
+    machine_rig_reload(&rig.rig);
+    assert_true(overfill("app/") > 0);
+    assert_in_range(
+        kv_machine_held_bytes(MACHINE) - LIMIT_BYTES, RESERVE_BYTES - KEY_BYTES, RESERVE_BYTES);
+    assert_false(kv_machine_is_overfull(MACHINE));
+    assert_int_equal(put("k", 0, ""), KV__CODE__OK);
+    ASK(NO_SPACE, "put { key: 'z' }");
+}
+
+static void leases_may_use_the_reserve(void **state)
+{
+    unsigned n = 0;
+
+    (void)state;
+    set("data-limit", LIMIT_BYTES);
+    (void)fill();
+    while (send_as(&rig, NOBODY, request_of("lease_grant { ttl_ms: 9000 }")) == KV__CODE__OK) {
+        assert_true(kv_machine_held_bytes(MACHINE) <= LIMIT_BYTES);
+    }
+    protect("app/");
+    ASK(OK, "lease_grant { lease_id: 7 ttl_ms: 9000 }");
+    ASK(OK, "put { key: 'app/lock' lease_id: 7 }");
+    while (send_as(&rig, NOBODY, request_of("lease_grant { ttl_ms: 9000 }")) == KV__CODE__OK) {
+        assert_true(++n <= RESERVE_BYTES / KV_LEASE_COST_BYTES);
+    }
+    assert_int_equal(rig.reply->code, KV__CODE__NO_SPACE);
+}
+
+/* Returns how many keys of 8 KB the scripts with allow-oom add. */
+static unsigned overdraw(void)
+{
+    for (unsigned n = 0;; n++) {
+        ASK(OK,
+            "script { keys: 'o%04u' text: '#!lua flags=allow-oom\n"
+            "return redis.call(\"setrange\", KEYS[1], 8000, 1)' }",
+            n);
+        if (rig.reply->script->raised) {
+            assert_memory_equal(rig.reply->script->values[0]->text.data, "OOM", 3);
+            return n;
+        }
+    }
+}
+
+static void the_reserve_and_the_overdraft_are_apart(void **state)
+{
+    unsigned n_overdrawn[2], n_protected[2];
+
+    for (unsigned order = 0; order < 2; order++) {
+        rig.rig.checks = false;
+        set("data-limit", 16 * LIMIT_BYTES);
+        protect("app/");
+        assert_true(overfill("k") > 0);
+        if (order == 0) {
+            n_protected[order] = overfill("app/");
+        }
+        n_overdrawn[order] = overdraw();
+        if (order == 1) {
+            n_protected[order] = overfill("app/");
+        }
+        tear_down(state);
+        set_up(state);
+    }
+    assert_true(n_overdrawn[0] > 400 && n_protected[0] > 200);
+    assert_in_range(n_overdrawn[0], n_overdrawn[1] - 1, n_overdrawn[1] + 1);
+    assert_in_range(n_protected[0], n_protected[1] - 1, n_protected[1] + 1);
+}
+
+static void version_12_has_no_reserve(void **state)
+{
+    (void)state;
+    rig.rig.version = 12;
+    set("data-limit", LIMIT_BYTES);
+    protect("app/");
+    (void)fill();
+    assert_int_equal(overfill("app/00"), 0);
+}
+
 /* Otherwise the leader would propose empty entries for ever. */
 static void a_protected_cache_is_full_and_not_due(void **state)
 {
@@ -248,14 +386,15 @@ static void a_protected_cache_is_full_and_not_due(void **state)
     set("data-limit", LIMIT_BYTES);
     set("maxmemory-policy", KV_EVICTION_ALLKEYS_LRU);
     ASK(OK, "config_set { name: 'cache-prefix' text: 'k' }");
-    put_keys("r", 50, "by_redis: 1");
+    put_keys("r", 80, "by_redis: 1");
     protect("r");
     protect("k0");
-    (void)fill();
+    assert_true(overfill("k") > 0);
+    assert_true(kv_machine_used_bytes(MACHINE) <= LIMIT_BYTES + RESERVE_BYTES);
     assert_int_equal(MACHINE->store.cache.evictions, 0);
     assert_false(kv_machine_must_evict(MACHINE));
     ASK(OK, "protect { prefix: 'r' remove: 1 }");
-    assert_in_range(count("r"), 1, 49);
+    assert_in_range(count("r"), 1, 79);
 }
 
 static void a_flush_skips_protected_keys_without_work(void **state)
@@ -396,7 +535,8 @@ static void run_seed(uint64_t seed)
         }
         if (TOPICS.spare_bytes > 0) {
             assert_true(kv_machine_used_bytes(MACHINE) <= MACHINE->settings.data_bytes);
-            assert_true(MACHINE->store.cache.evictions == evictions);
+            assert_true(MACHINE->store.cache.evictions == evictions ||
+                        TOPICS.spare_bytes <= MACHINE->settings.data_bytes / 16);
         }
         if (draw(40) == 0) {
             machine_rig_reload(&twin);
@@ -418,12 +558,17 @@ int main(void)
     const struct CMUnitTest tests[] = {
         YIELD_TEST(channels_take_no_room_from_keys),
         YIELD_TEST(channels_evict_no_key),
+        YIELD_TEST(a_full_cache_keeps_the_newest_messages),
         YIELD_TEST(the_oldest_messages_go_and_history_stays),
         YIELD_TEST(channels_give_way_at_the_topic_limit),
         YIELD_TEST(messages_are_spare_only_before_those_of_other_clients),
         YIELD_TEST(an_upgrade_keeps_the_messages_that_it_finds),
         YIELD_TEST(prefixes_are_listed_and_removed_one_by_one),
         YIELD_TEST(prefixes_have_limits),
+        YIELD_TEST(the_reserve_is_for_protected_keys_alone),
+        YIELD_TEST(leases_may_use_the_reserve),
+        YIELD_TEST(the_reserve_and_the_overdraft_are_apart),
+        YIELD_TEST(version_12_has_no_reserve),
         YIELD_TEST(a_protected_cache_is_full_and_not_due),
         YIELD_TEST(a_flush_skips_protected_keys_without_work),
         cmocka_unit_test(all_nodes_yield_alike),
