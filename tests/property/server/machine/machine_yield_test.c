@@ -369,6 +369,26 @@ static void the_reserve_and_the_overdraft_are_apart(void **state)
     assert_in_range(n_protected[0], n_protected[1] - 1, n_protected[1] + 1);
 }
 
+/* The elements of a large collection are records of their own, but count only with their key. */
+static void protected_collections_count_as_the_limit_does(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 400; i++) {
+        ASK(OK, "set_add { key: 's%u' members: '%0100u' }", i % 2, i);
+        if (i == 300) {
+            protect("s1");
+            protect("");
+        }
+    }
+    assert_true(kv_store_peek(&MACHINE->store, kv_slice_str("s0"))->is_large);
+    ASK(OK, "delete { keys: 's0' }");
+    machine_rig_reload(&rig.rig);
+    ASK(OK, "protect { prefix: '' remove: 1 }");
+    assert_int_equal(MACHINE->store.cache.protected_bytes, kv_machine_live_bytes(MACHINE));
+    ASK(OK, "protect { prefix: 's1' remove: 1 }");
+    assert_int_equal(MACHINE->store.cache.protected_bytes, 0);
+}
+
 static void version_12_has_no_reserve(void **state)
 {
     (void)state;
@@ -568,6 +588,7 @@ int main(void)
         YIELD_TEST(the_reserve_is_for_protected_keys_alone),
         YIELD_TEST(leases_may_use_the_reserve),
         YIELD_TEST(the_reserve_and_the_overdraft_are_apart),
+        YIELD_TEST(protected_collections_count_as_the_limit_does),
         YIELD_TEST(version_12_has_no_reserve),
         YIELD_TEST(a_protected_cache_is_full_and_not_due),
         YIELD_TEST(a_flush_skips_protected_keys_without_work),
