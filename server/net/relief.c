@@ -270,9 +270,11 @@ static uint64_t holding_of(const struct kv_conn *conn)
 static bool has_stopped_reading(const struct kv_conn *conn)
 {
     const struct kv_net_thread *thread = conn->thread;
+    const uint64_t since_ms =
+        kv_max_u64(conn->took_ms, conn->ahead.is_refused ? conn->ahead.read_ms : 0);
 
     return kv_conn_unread_bytes(conn) > KV_CONNECTION_KEEP_BYTES &&
-           uv_now(thread->loop) - conn->took_ms >= thread->server->options.hello_timeout_ms;
+           uv_now(thread->loop) - since_ms >= thread->server->options.hello_timeout_ms;
 }
 
 static bool has_backlog(const struct kv_conn *conn)
@@ -341,7 +343,12 @@ static void close_fullest(struct kv_net_thread *thread, int64_t bytes, conn_filt
             return;
         }
         bytes -= (int64_t)holding_of(conn);
-        close_for_memory(conn);
+        /* A client that blocks in a send can then read its answers, and learns what was done. */
+        if (conn->ahead.bytes > 0 && !conn->ahead.is_refused) {
+            kv_ahead_refuse(conn);
+        } else {
+            close_for_memory(conn);
+        }
     }
 }
 

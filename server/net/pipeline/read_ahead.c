@@ -49,6 +49,14 @@ void kv_ahead_drop(struct kv_conn *conn)
     }
 }
 
+void kv_ahead_refuse(struct kv_conn *conn)
+{
+    conn->ahead.is_refused = true;
+    conn->ahead.read_ms = uv_now(conn->thread->loop);
+    kv_ahead_drop(conn);
+    kv_relief_account(conn);
+}
+
 void kv_ahead_stop(struct kv_conn *conn)
 {
     if (conn->ahead.is_reading) {
@@ -134,9 +142,7 @@ void kv_ahead_tick(struct kv_conn *conn, uint64_t now_ms)
      * blocks in a send. Dropping its input lets it read the answers, within a second limit. */
     if (!has_room(ahead) &&
         is_stalled(conn, now_ms, conn->thread->server->options.frame_timeout_ms)) {
-        ahead->is_refused = true;
-        ahead->read_ms = now_ms;
-        kv_ahead_drop(conn);
+        kv_ahead_refuse(conn);
     }
     ahead->is_reading =
         has_room(ahead) && uv_read_start((uv_stream_t *)&conn->tcp, on_alloc, on_read) == 0;

@@ -35,5 +35,7 @@ void kv_ahead_stop(struct kv_conn *conn);
 /* Moves input into `to`. Returns its size, or UV_EOF. */
 ssize_t kv_ahead_take(struct kv_conn *conn, uv_buf_t to);
 void kv_ahead_drop(struct kv_conn *conn);
+/* Drops the chunks and all further input. An error follows the answers of the earlier commands. */
+void kv_ahead_refuse(struct kv_conn *conn);
 
 #endif

@@ -55,8 +55,10 @@ def test_a_million_commands_are_sent_before_any_answer_is_read(client):
     expect(client, b":2\r\n")
 
 
-def test_a_pipeline_beyond_the_budget_gets_an_error(tmp_path):
-    with Cluster(tmp_path, nodes=1, options=[WITH_REDIS, "--memory-limit=512MiB"]) as cluster:
+# The larger node waits 30 s. The smaller one is short of memory, and waits 5 s.
+@pytest.mark.parametrize("memory", ["512MiB", "1GiB"])
+def test_a_pipeline_beyond_the_budget_gets_an_error(tmp_path, memory):
+    with Cluster(tmp_path, nodes=1, options=[WITH_REDIS, f"--memory-limit={memory}"]) as cluster:
         with cluster.leader().redis() as client, cluster.leader().redis() as other:
             client.call("SET", "key", b"v" * 1000)
             count = encode("INCR", "n")
