@@ -24,10 +24,11 @@ def of_redis(node):
 
 
 def of_memcached(node):
-    """Likewise."""
-    return (Memcached(dial(node.ports["client"], None)),
-            store(b"key", VALUE, more=b" noreply") + b"get key\r\n",
-            b"VALUE key 0 1000\r\n%b\r\n%b" % (VALUE, END))
+    """Likewise. The long keys make a command of 1 KB."""
+    client, key = Memcached(dial(node.ports["client"], None)), b"k" * 250
+    client.call(store(key, VALUE))
+    return (client, b"get %b%b\r\n" % (key, b" %b" % (b"x" * 250) * 3),
+            b"VALUE %b 0 1000\r\n%b\r\n%b" % (key, VALUE, END))
 
 
 # Here input and answers together take over half of the clients' memory. A node then closes the
