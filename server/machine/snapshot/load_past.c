@@ -181,7 +181,7 @@ load_quiet(struct kv_machine_loader *loader, const struct kv_item *item, struct 
     past->patterns.has_news = kv_item_number(item, 1);
     past->quiet = (struct kv_quiet){
         kv_item_number(item, 2), kv_item_number(item, 3), (int64_t)kv_item_number(item, 4)};
-    past->unmarked_revision = store->revision;
+    past->unmarked_revision = past->departed_revision = store->revision;
     for (past->lasting.n = 0; past->lasting.n < n; past->lasting.n++) {
         const uint8_t *p = item->value.data + past->lasting.n * KV_ITEM_LASTING_HOLD_BYTES;
 

@@ -402,13 +402,16 @@ static void note_departure(struct kv_store *store, const struct kv_record *recor
 {
     struct kv_patterns *patterns = &store->past.patterns;
 
-    if (record->is_large && is_lossy &&
-        !kv_patterns_have(patterns, kv_record_key(record), store->revision + 1)) {
+    if (!record->is_large) {
+        return;
+    }
+    store->past.departed_revision = store->revision + 1;
+    if (is_lossy && !kv_patterns_have(patterns, kv_record_key(record), store->revision + 1)) {
         patterns->has_news = true;
     }
     /* Without classes, kv_zones_rebuild() finds the event, unless short events let it be archived.
      */
-    if (record->is_large && (store->past.has_classes || kv_store_short_bytes(store) > 0)) {
+    if (store->past.has_classes || kv_store_short_bytes(store) > 0) {
         kv_zones_stamp(store, kv_record_key(record), store->revision + 1);
     }
 }

@@ -26,7 +26,7 @@ void kv_past_use_patterns(struct kv_store *store)
     struct kv_past *past = &store->past;
 
     past->patterns.revision = store->history.base_revision;
-    past->unmarked_revision = store->revision;
+    past->unmarked_revision = past->departed_revision = store->revision;
     /* The history may have departures, and any number of quiet events. */
     if (store->revision > store->history.base_revision) {
         past->patterns.has_news = true;

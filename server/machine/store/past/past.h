@@ -37,8 +37,9 @@ struct kv_past {
     /* Not of the state: the lowest revision that reads have needed from open zones since the node
      * has taken it; 0: none. */
     int64_t needed_revision;
-    /* Not of the state: after this revision, a mark without has_quiet has no quiet event. */
-    int64_t unmarked_revision;
+    /* Not of the state, and saving walks of the events: after the first revision, a mark without
+     * has_quiet has no quiet event. After the second, no large collection has left its key. */
+    int64_t unmarked_revision, departed_revision;
     /* Of the running command. */
     uint64_t element_bytes; /* of short elements since the last short event of a key */
     uint64_t deleted_bytes; /* by short events, but not by expiry or eviction */

@@ -134,9 +134,21 @@ find(const struct kv_patterns *patterns, struct kv_slice key, int64_t revision)
     return pattern;
 }
 
+/* Returns the pattern of the hint if it has the key, or NULL. */
+static struct kv_pattern *find_hinted(const struct kv_patterns *patterns, struct kv_slice key)
+{
+    struct kv_pattern *pattern = patterns->last > 0 ? &patterns->all[patterns->last - 1] : NULL;
+
+    return pattern && kv_slice_has_prefix(key, kv_pattern_prefix(pattern)) &&
+                   has_style(pattern, key)
+               ? pattern
+               : NULL;
+}
+
 bool kv_patterns_have(const struct kv_patterns *patterns, struct kv_slice key, int64_t revision)
 {
-    return revision <= patterns->revision || find(patterns, key, revision);
+    return revision <= patterns->revision ||
+           (patterns->n > 0 && (find_hinted(patterns, key) || find(patterns, key, revision)));
 }
 
 static void add_to_sum(struct kv_patterns_sum *sum, const struct kv_pattern *pattern)
@@ -184,11 +196,10 @@ static KV_APART struct kv_pattern *find_and_hint(struct kv_patterns *patterns, s
 
 bool kv_patterns_count(struct kv_patterns *patterns, struct kv_slice key, uint64_t bytes)
 {
-    struct kv_pattern *pattern = patterns->last > 0 ? &patterns->all[patterns->last - 1] : NULL;
+    struct kv_pattern *pattern = find_hinted(patterns, key);
 
-    if (!pattern || !kv_slice_has_prefix(key, kv_pattern_prefix(pattern)) ||
-        !has_style(pattern, key)) {
-        pattern = patterns->n > 0 ? find_and_hint(patterns, key) : NULL;
+    if (!pattern && patterns->n > 0) {
+        pattern = find_and_hint(patterns, key);
     }
     if (pattern) {
         pattern->bytes += bytes;

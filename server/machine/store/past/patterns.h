@@ -40,7 +40,7 @@ struct kv_patterns {
     struct kv_pattern *all; /* by ascending prefix; no two have the same */
     size_t n, capacity;
     size_t max;       /* at least 2; tests lower it */
-    size_t last;      /* the pattern of the last busy event: a hint, not of the state */
+    size_t last;      /* 1 + the pattern of a recent busy event, or 0: a hint, not of the state */
     int64_t revision; /* as that of a pattern, for all keys */
     bool has_news;    /* kv_archive_settle() has work before the next cut */
 };

@@ -35,7 +35,7 @@ static void stamp_departures(struct kv_store *store, const struct kv_machine_his
     const size_t mark = kv_copies_mark(&store->copies);
     struct kv_patterns *patterns = &store->past.patterns;
 
-    for (uint64_t at = kv_history_end_sequence(log); at-- > first;) {
+    for (uint64_t at = kv_history_find(log, store->past.departed_revision + 1); at-- > first;) {
         if (is_lossy_departure(store, log, at)) {
             const struct kv_record *event = kv_history_peek(log, at);
             const struct kv_slice key = kv_record_key(event);
