@@ -95,6 +95,13 @@ static void offer(struct choice *choice, struct sample *event)
     event->bytes = 0;
 }
 
+static void end_revision(struct choice *choice, struct sample *last, uint64_t *element_bytes)
+{
+    last->bytes += last->bytes > 0 ? *element_bytes : 0;
+    offer(choice, last);
+    *element_bytes = 0;
+}
+
 /* Short elements count for the next quiet key of their revision, or else for its last one. */
 static void
 sample_log(struct choice *choice, struct kv_store *store, const struct kv_machine_history *log)
@@ -103,12 +110,17 @@ sample_log(struct choice *choice, struct kv_store *store, const struct kv_machin
     const size_t mark = kv_copies_mark(&store->copies);
     struct sample last = {.n_events = 1};
     uint64_t element_bytes = 0;
+    int64_t revision = 0;
 
     for (uint64_t at = kv_history_find(log, log->base_revision + 1); at < end; at++) {
         const struct kv_record *record = kv_history_peek(log, at);
         const struct kv_record *older = kv_record_older(record, &store->copies);
         const struct kv_slice key = kv_record_key(record);
 
+        if (record->mod_revision != revision) {
+            end_revision(choice, &last, &element_bytes);
+            revision = record->mod_revision;
+        }
         if (record->is_element) {
             element_bytes += record->is_short ? kv_archived_cost(record, older) : 0;
         } else if (kv_past_is_quiet(&store->past, record, older)) {
@@ -118,14 +130,10 @@ sample_log(struct choice *choice, struct kv_store *store, const struct kv_machin
             memcpy(last.key, key.data, last.size);
             element_bytes = 0;
         }
-        if (at + 1 == end || kv_history_revision_at(log, at + 1) != record->mod_revision) {
-            last.bytes += last.bytes > 0 ? element_bytes : 0;
-            offer(choice, &last);
-            element_bytes = 0;
-        }
         kv_copies_rewind(&store->copies, mark);
         kv_fiber_step();
     }
+    end_revision(choice, &last, &element_bytes);
 }
 
 static int compare_keys(const void *a, const void *b)
