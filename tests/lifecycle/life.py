@@ -62,11 +62,23 @@ class Life(contextlib.ExitStack):
     def fill(self):
         source = random.Random(0)
         self.fill_schedule(source)
+        self.fill_blobs(source)
+
+    def fill_blobs(self, source):
         leader = self.hosts.leader()
         while (status := leader.ask_status()).used_bytes < FULLNESS * sure_limit(status):
             key, value = b"blobs/%d" % len(self.checksums), source.randbytes(BLOB_BYTES)
             self.client.put(key, value)
             self.checksums[key] = zlib.crc32(value)
+
+    def delete_for_good(self, prefix):
+        """Deletes keys with their history."""
+        self.hosts.operate("del", "--prefix", prefix)
+        self.checksums = {key: checksum for key, checksum in self.checksums.items()
+                          if not (isinstance(key, bytes) and key.startswith(prefix.encode()))}
+        self.change_setting()
+        self.wait_working()
+        self.hosts.operate("compact", self.client.entry(SETTING).mod_revision)
 
     def check_data(self):
         found = {each.score: zlib.crc32(each.member) for each in self.client.zset_range("schedule")}

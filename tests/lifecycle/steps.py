@@ -7,10 +7,13 @@ import shutil
 import signal
 import ssl
 
+import busy_cache
 from backups import run
 from kvcluster import HOST, KVD, MIB, kv, wait_until
 from ledgers import EVICTED, LOST, SAVED
 from life import BLOB_BYTES, sure_limit
+from pythoncase import kvd
+from resp import encode
 from services import APP, SETTING, Configured, Counter, Writer
 
 
@@ -91,6 +94,46 @@ def roll_back(life):
     life.values.append(good.value.decode())
 
 
+def undo_flushall(life):
+    """guide/service-configuration.md#edit-and-roll-back"""
+    def is_rolled_back(prefix):
+        """The exit code 2 says that a client has changed one of the keys first."""
+        done = life.hosts.kvctl("-t", "30s", "rollback", "--prefix", prefix, "--to", revision)
+        assert done.returncode in (0, 2), done.stderr
+        return done.returncode == 0
+
+    flushed = [service for service in life.running if service.name.startswith("redis-")]
+    protected = [APP, "dynamodb/", "schedule",
+                 *(service.name for service in life.running
+                   if isinstance(service, (Counter, Writer)) and service not in flushed)]
+    for prefix in protected:
+        life.hosts.operate("protect", prefix)
+    life.hosts.operate("config", "set", "short-history", 1)
+    # The pages exceed the budget of short history. The store needs room for them twice.
+    life.delete_for_good("blobs/")
+    pages = {b"pages:%d" % i: life.chance.randbytes(100_000) for i in range(200)}
+    leader = life.hosts.leader()
+    busy_cache.send(leader, b"".join(encode("SET", *page) for page in pages.items()))
+
+    for service in flushed:
+        service.ledger.mark(SAVED)
+    revision = life.client.put("flushed", "")
+    busy_cache.send(leader, encode("FLUSHALL"))
+    assert life.hosts.operate("count", "--prefix", "pages:").strip() == "0"
+    busy_cache.let_age(leader, 3000)
+    assert is_rolled_back("pages:")
+    wait_until(lambda: is_rolled_back("redis-"), "the keys of the Redis clients are back")
+    for service in flushed:
+        service.ledger.mark(LOST)
+    restored = {entry.key: entry.value for entry in life.client.range(kvd.prefix("pages:"))}
+    assert [key for key in pages if restored.get(key) != pages[key]] == []
+
+    for prefix in protected:
+        life.hosts.operate("unprotect", prefix)
+    life.delete_for_good("pages:")
+    life.fill_blobs(life.chance)
+
+
 def fill_and_cure(life):
     """operations/alerts.md#kvdstorefull"""
     refusals = {service: service.ledger.count("refused") for service in life.running
@@ -163,4 +206,5 @@ def lose_quorum(life):
     begin_again(life, survivor, instructions, life.values[-1])
 
 
-AFTER_UPGRADE = [renew_certificates, replace_member, roll_back, fill_and_cure, restore, lose_quorum]
+AFTER_UPGRADE = [renew_certificates, replace_member, roll_back, fill_and_cure, restore, lose_quorum,
+                 undo_flushall]
