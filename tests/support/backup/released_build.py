@@ -74,8 +74,8 @@ def cannot(release, why):
     stop(f"commit {release.commit}, built by this compiler: {why}")
 
 
-def take_source(commit, directory):
-    archive = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True)
+def take_source(commit, directory, *paths):
+    archive = subprocess.run(["git", "archive", commit, *paths], cwd=ROOT, capture_output=True)
     if archive.returncode != 0:
         pytest.skip(
             f"commit {commit} is not in this clone: 'git fetch --unshallow' brings it, then the "
