@@ -201,14 +201,18 @@ def wait_without_watches(node):
 
 
 @new_node_with_clock
-def test_a_watcher_of_a_busy_range_can_return_for_an_hour(node):
-    overwrite(node)
+@pytest.mark.parametrize("bytes_before", [2 * CHURN_BYTES, 0], ids=["busy", "busy later"])
+def test_a_watcher_of_a_busy_range_can_return_for_an_hour(node, bytes_before):
+    overwrite(node, total_bytes=bytes_before)
+    pass_minutes(node, 1)
     left = revision_of(node)
     assert len(watch(node, b"cache:", left, left)) == 1
     wait_without_watches(node)
     for _ in range(2):
         overwrite(node)
         pass_minutes(node, 27)
+        # When a range becomes busy, a node has a second to propose its holds. It needs 100 ms.
+        let_age(node, 300)
     last = revision_of(node)
     events = watch(node, b"cache:", left + 1, last)
     assert [event.mod_revision for event in events] == [*range(left + 1, last + 1)]
@@ -257,8 +261,25 @@ def test_a_mass_deletion_can_be_rolled_back_for_15_minutes(node, commands):
         restored = [*map(decode, ask(redis, [["GET", key] for key in PAGES]))]
     assert sum(map(operator.eq, restored, values)) == node.ask_status().keys == len(PAGES)
 
-    pass_minutes(node, 6)
+    # The rollback has deleted the cache, which is another mass deletion.
+    pass_minutes(node, 17)
     wait_for_cut(node, revision + 1)
+
+
+@new_node_with_clock
+@pytest.mark.parametrize("deletion", [["DEL", "jobs"], ["LTRIM", "jobs", 0, 0]],
+                         ids=lambda words: words[0])
+def test_the_deleted_elements_of_a_busy_list_can_be_rolled_back(node, deletion):
+    jobs = [b"%25000d" % i for i in range(100)]
+    once = b"".join(encode("RPUSH", "jobs", job) + encode("LPOP", "jobs") for job in jobs)
+    busy_cache.send(node, encode("RPUSH", "jobs", *jobs) + 20 * once)
+    revision = revision_of(node)
+    busy_cache.send(node, encode(*deletion))
+    overwrite(node, total_bytes=2 * CHURN_BYTES)
+    pass_minutes(node, 14)
+    run(node.endpoint(), "rollback", "jobs", "--to", revision)
+    with node.redis() as redis:
+        assert decode(redis.call("LRANGE", "jobs", 0, -1)) == jobs
 
 
 @new_node_with_clock
