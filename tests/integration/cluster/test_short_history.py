@@ -57,6 +57,8 @@ def test_configuration_keeps_its_history_through_churn_flush_and_restart(node):
     etcdctl("put app/host bad")
     with node.redis() as redis:
         assert say(redis, "FLUSHDB") == b"+OK\r\n"
+    # A range is quiet until its history exceeds a second budget.
+    churn(node)
     churn(node)
     wait_for_cut(node)
     assert node.ask_status().oldest_revision > good + 2

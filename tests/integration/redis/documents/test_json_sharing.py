@@ -2,10 +2,13 @@
 
 import concurrent.futures
 import json
+import random
+import string
 import threading
 
 import pytest
 
+import busy_cache
 from etcdapi import Etcd
 from kvcluster import MIB, WITH_REDIS, kv, wait_for_count, wait_until
 from kvctl_process import Staying, run
@@ -67,6 +70,13 @@ def test_a_template_follows_edits_and_the_ttl_stays(node, tmp_path):
                 wait_until(lambda: output.read_bytes() == config(key, port), f"port {port}")
 
 
+def make_busy(node, prefix):
+    """A quiet range would keep the history of short writes, too."""
+    chance = random.Random(1)
+    keys = [prefix + "".join(chance.choices(string.ascii_lowercase, k=5)) for _ in range(1000)]
+    busy_cache.overwrite(node, keys, 64 * MIB)
+
+
 def test_edits_keep_the_long_history(node):
     versions = []
     with node.redis() as client:
@@ -79,11 +89,11 @@ def test_edits_keep_the_long_history(node):
                 versions.append(node.get(key).get.kv)
             assert versions[-1].value == config(key, 83)
             assert client.call("JSON.DEL", key) == b":1\r\n"
-        say(client, 'JSON.SET session $ {"db":{}}')
-    short, last = (set_port(node, b"session", port).mod_revision for port in (1, 2))
-    churn(node, keys=3)
+        say(client, 'JSON.SET app/state $ {"db":{}}')
+    short, last = (set_port(node, b"app/state", port).mod_revision for port in (1, 2))
+    make_busy(node, "app/")
     wait_until(lambda: node.ask_status().oldest_revision > last, "short history is cut")
-    assert node.get(b"session", at_revision=short).code == kv.COMPACTED
+    assert node.get(b"app/state", at_revision=short).code == kv.COMPACTED
     for version in versions:
         reply = node.get(version.key, at_revision=version.mod_revision)
         assert reply.code == kv.OK, (version.key, version.version, reply.message)
