@@ -200,7 +200,7 @@ static int load_pattern(struct kv_machine_loader *loader,
     struct kv_pattern pattern = {.revision = (int64_t)kv_item_number(item, 0),
                                  .bytes = kv_item_number(item, 1),
                                  .state = (uint8_t)item->type,
-                                 .style = (uint8_t)kv_item_number(item, 2),
+                                 .style = (uint16_t)kv_item_number(item, 2),
                                  .size =
                                      (uint8_t)kv_min_size(item->key.size, sizeof pattern.prefix)};
 
@@ -208,7 +208,7 @@ static int load_pattern(struct kv_machine_loader *loader,
     if (!kv_patterns_are_used(patterns) || kv_item_number(item, 0) > (uint64_t)store->revision ||
         pattern.state > KV_PATTERN_ACTIVE ||
         (pattern.state == KV_PATTERN_CHOSEN && !patterns->has_news) ||
-        pattern.style != kv_item_number(item, 2) || pattern.size != item->key.size ||
+        kv_item_number(item, 2) >= KV_STYLES || pattern.size != item->key.size ||
         item->value.size > 0 || !kv_patterns_restore(patterns, &pattern)) {
         return corrupt(loader, ret_error, "a pattern of busy keys is damaged, or out of order");
     }

@@ -20,7 +20,6 @@ enum {
     LARGE_SHARE = 3,
     HOT_ROUNDS = 4,
     SIMILAR_TIMES = 4,
-    STYLES = 256,
 };
 
 /* An event, and after merge_samples() the events of a key. */
@@ -39,7 +38,8 @@ struct range {
     uint64_t bytes;
     uint64_t family; /* is the same for ranges such as t1:cache: and t2:cache: */
     uint64_t rank;
-    uint8_t size, style;
+    uint16_t style;
+    uint8_t size;
     bool is_chosen;
 };
 
@@ -52,6 +52,7 @@ struct choice {
     size_t n_keys;
     struct range *ranges; /* each after those within it */
     size_t n_ranges;
+    uint64_t *style_bytes; /* by style; all are 0 outside of add_ranges() */
 };
 
 static struct kv_slice key_of(const struct sample *sample)
@@ -246,7 +247,7 @@ static bool is_hot(const struct sample *key, size_t size, uint64_t bytes)
  * after their prefix of this size. */
 static void add_ranges(struct choice *choice, struct sample **keys, size_t n, size_t size)
 {
-    uint64_t bytes[STYLES] = {0};
+    uint64_t *bytes = choice->style_bytes;
 
     for (size_t i = 0; i < n; i++) {
         bytes[kv_style_of(key_of(keys[i]), size)] += keys[i]->has_range ? 0 : keys[i]->bytes;
@@ -359,6 +360,8 @@ static uint64_t choose(struct choice *choice, struct kv_store *store, uint64_t b
     struct range **order;
 
     choice->ranges = kv_machine_alloc(choice->n_keys * sizeof *choice->ranges);
+    choice->style_bytes = kv_machine_alloc(KV_STYLES * sizeof(uint64_t));
+    memset(choice->style_bytes, 0, KV_STYLES * sizeof(uint64_t));
     (void)find_ranges(choice, choice->keys, choice->n_keys, 0);
     order = rank_ranges(choice);
     for (size_t i = 0; i < choice->n_ranges && (i == 0 || bytes > budget); i++) {
@@ -379,6 +382,7 @@ static uint64_t choose(struct choice *choice, struct kv_store *store, uint64_t b
         }
     }
     free(order);
+    free(choice->style_bytes);
     free(choice->ranges);
     free(choice->keys);
     return bytes;

@@ -25,20 +25,29 @@ enum { CAPACITY_FIRST = 8 };
 #define KINDS_64(c) KINDS_16(c), KINDS_16((c) + 16), KINDS_16((c) + 32), KINDS_16((c) + 48)
 static const uint8_t kinds[256] = {KINDS_64(0), KINDS_64(64), KINDS_64(128), KINDS_64(192)};
 
-uint8_t kv_style_of(struct kv_slice key, size_t offset)
+uint16_t kv_style_of(struct kv_slice key, size_t offset)
 {
-    const size_t end = kv_min_size(key.size, offset + KV_PATTERN_STYLE_BYTES);
+    const bool ends = key.size < offset + KV_PATTERN_STYLE_BYTES;
+    const size_t end = ends ? key.size : offset + KV_PATTERN_STYLE_BYTES;
     const uint8_t *p = key.data;
-    unsigned style = 0;
+    unsigned word = 0, rest = 0;
 
     for (; offset + 4 <= end; offset += 4) {
-        style |=
+        const unsigned four =
             kinds[p[offset]] | kinds[p[offset + 1]] | kinds[p[offset + 2]] | kinds[p[offset + 3]];
+
+        if (four & KV_STYLE_SEPARATORS) {
+            break;
+        }
+        word |= four;
+    }
+    for (; offset < end && !(kinds[p[offset]] & KV_STYLE_SEPARATORS); offset++) {
+        word |= kinds[p[offset]];
     }
     for (; offset < end; offset++) {
-        style |= kinds[p[offset]];
+        rest |= kinds[p[offset]];
     }
-    return (uint8_t)style;
+    return (uint16_t)(word | rest | word << 8 | (ends ? KV_STYLE_END : 0));
 }
 
 void kv_patterns_init(struct kv_patterns *patterns)
@@ -166,8 +175,10 @@ struct kv_patterns_sum kv_patterns_sum(const struct kv_patterns *patterns,
 
     for (const struct kv_pattern *above = NULL;
          (above = next_above(patterns, span->start, above));) {
-        /* The one key of the style 0 may be before the start. */
-        if (has_style(above, above->style == 0 ? span->start : shared)) {
+        /* The keys of a range go on after their shared prefix. */
+        if (span->is_key || above->style == KV_STYLE_END
+                ? has_style(above, span->start)
+                : (kv_style_of(shared, above->size) & ~(above->style | KV_STYLE_END)) == 0) {
             add_to_sum(&sum, above);
         }
     }
@@ -228,10 +239,13 @@ static void insert(struct kv_patterns *patterns, size_t at, const struct kv_patt
 }
 
 /* Returns the style that a shorter prefix needs for all keys of the pattern. */
-static uint8_t style_from(const struct kv_pattern *pattern, size_t size)
+static uint16_t style_from(const struct kv_pattern *pattern, size_t size)
 {
-    return kv_style_of(kv_pattern_prefix(pattern), size) |
-           (pattern->size < size + KV_PATTERN_STYLE_BYTES ? pattern->style : 0);
+    const unsigned first = kv_style_of(kv_pattern_prefix(pattern), size) & ~(unsigned)KV_STYLE_END;
+    const unsigned rest = pattern->size < size + KV_PATTERN_STYLE_BYTES ? pattern->style : 0;
+
+    return (uint16_t)(first |
+                      (first & KV_STYLE_SEPARATORS ? rest & ~(unsigned)KV_STYLE_WORD : rest));
 }
 
 /* Widens `to` to the keys of both. The archive may have events of the new keys, so an active
@@ -303,7 +317,7 @@ static void put(struct kv_patterns *patterns, const struct kv_pattern *pattern, 
 }
 
 /* Returns a pattern of the keys that begin with so many bytes of this one, and have the style. */
-static struct kv_pattern pattern_of(struct kv_slice key, size_t size, uint8_t style)
+static struct kv_pattern pattern_of(struct kv_slice key, size_t size, uint16_t style)
 {
     struct kv_pattern pattern = {.style = style,
                                  .size = (uint8_t)kv_min_size(size, KV_PATTERN_PREFIX_BYTES)};
@@ -314,7 +328,7 @@ static struct kv_pattern pattern_of(struct kv_slice key, size_t size, uint8_t st
 }
 
 void kv_patterns_choose(
-    struct kv_patterns *patterns, struct kv_slice key, size_t size, uint8_t style, int64_t base)
+    struct kv_patterns *patterns, struct kv_slice key, size_t size, uint16_t style, int64_t base)
 {
     struct kv_pattern pattern = pattern_of(key, size, style);
 
@@ -336,7 +350,7 @@ void kv_patterns_stamp(struct kv_patterns *patterns,
                        int64_t revision,
                        int64_t base)
 {
-    struct kv_pattern pattern = pattern_of(key, key.size, 0);
+    struct kv_pattern pattern = pattern_of(key, key.size, KV_STYLE_END);
 
     pattern.revision = revision;
     put(patterns, &pattern, base);

@@ -11,7 +11,6 @@ enum {
     KV_PATTERN_STYLE_BYTES = 16,
     /* Later bytes of a key decide nothing. */
     KV_PATTERN_KEY_BYTES = KV_PATTERN_PREFIX_BYTES + KV_PATTERN_STYLE_BYTES,
-    KV_STYLE_DIGITS = 1,
     KV_PATTERN_PERIOD_MS = 3600 * 1000,
     KV_PATTERN_PERIOD_BYTES = 64 * 1024, /* with less history in a period, a range is quiet again */
 };
@@ -19,19 +18,29 @@ enum {
 /* The revision of a table that is not in use: all keys are busy. */
 #define KV_PATTERNS_UNUSED INT64_MAX
 
+/* A style is a set of these bits. It tells what KV_PATTERN_STYLE_BYTES of a key have. */
+enum {
+    KV_STYLE_DIGITS = 0x01,
+    KV_STYLE_LETTERS = 0x0e,    /* a to f, g to z, and capitals */
+    KV_STYLE_SEPARATORS = 0xf0, /* ':', '/', '-', and all other bytes */
+    KV_STYLE_WORD = 0xf00,      /* the first four once more, before the first separator */
+    KV_STYLE_END = 0x1000,      /* the key has fewer bytes */
+    KV_STYLES = 0x2000,
+};
+
 enum kv_pattern_state {
     KV_PATTERN_ENDED,  /* its keys are quiet after its revision */
     KV_PATTERN_CHOSEN, /* they are busy, but have lost nothing after its revision yet */
     KV_PATTERN_ACTIVE, /* they are busy, and each cut loses their events */
 };
 
-/* A key matches if it has the prefix, and its next KV_PATTERN_STYLE_BYTES are of the kinds in
- * `style`. So the style 0 matches one key. */
+/* A key matches if it has the prefix, and its style after that has no other bits. So KV_STYLE_END
+ * alone matches one key. */
 struct kv_pattern {
     int64_t revision; /* the short events up to here are not archived */
     uint64_t bytes;   /* of history in this period, roughly */
-    uint8_t state;    /* enum kv_pattern_state */
-    uint8_t style;    /* kv_style_of() */
+    uint16_t style;
+    uint8_t state; /* enum kv_pattern_state */
     uint8_t size;
     uint8_t prefix[KV_PATTERN_PREFIX_BYTES];
 };
@@ -61,9 +70,8 @@ static inline struct kv_slice kv_pattern_prefix(const struct kv_pattern *pattern
     return kv_slice_of(pattern->prefix, pattern->size);
 }
 
-/* Returns the kinds among the first KV_PATTERN_STYLE_BYTES of the key from this offset on. Each is
- * a bit: digits, a to f, g to z, capitals, ':', '/', '-', and all others. */
-uint8_t kv_style_of(struct kv_slice key, size_t offset);
+/* Returns the style of the key after so many bytes. */
+uint16_t kv_style_of(struct kv_slice key, size_t offset);
 
 void kv_patterns_init(struct kv_patterns *patterns);
 void kv_patterns_deinit(struct kv_patterns *patterns);
@@ -83,7 +91,7 @@ bool kv_patterns_count(struct kv_patterns *patterns, struct kv_slice key, uint64
 /* Makes keys busy: those that begin with so many bytes of this one, and have the style. `base` is
  * the base revision of the store's history. */
 void kv_patterns_choose(
-    struct kv_patterns *patterns, struct kv_slice key, size_t size, uint8_t style, int64_t base);
+    struct kv_patterns *patterns, struct kv_slice key, size_t size, uint16_t style, int64_t base);
 /* Gives up the past of one key, up to the revision. */
 void kv_patterns_stamp(struct kv_patterns *patterns,
                        struct kv_slice key,

@@ -162,6 +162,9 @@ static void a_quiet_range_keeps_its_past_beside_any_neighbour(void **state)
         {"cfg:hits-limit", "cfg:hits-", "cfg:hits", 1},
         {"cfg:limit", "cfg:limit", "cfg:counter%u", 30},
         {"user:admin:role", "user:admin:", "user:%u:field%u", 1000},
+        {"user:config:limit", "user:config:", "user:%u:session", 10000},
+        {"user:config:limit", "user:config:", "user:%x:session", 10000},
+        {"feed", "feed:", "%x0123456789abcdef%x", 500},
         {"tables/plans/free", "tables/plans/", "tables/plays/%u", 500},
         {WORD WORD "/quiet/a", WORD WORD "/quiet/", WORD WORD "/busy/" WORD "%u", 500},
     };
