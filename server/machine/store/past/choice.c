@@ -201,6 +201,17 @@ static size_t next_word(const struct sample *sample, size_t offset)
     return 0;
 }
 
+/* Tells whether a prefix of this size ends within an id, as after a part of a UUID. */
+static bool is_within_id(const struct sample *sample, size_t size)
+{
+    for (size_t i = size - 1; i-- > 0 && (is_letter(sample->key[i]) || is_digit(sample->key[i]));) {
+        if (is_digit(sample->key[i])) {
+            return (kv_style_of(key_of(sample), size) & KV_STYLE_DIGITS) != 0;
+        }
+    }
+    return false;
+}
+
 /* Returns a hash of the number of words in the prefix, and of its last word without a digit. */
 static uint64_t family_of(const struct sample *sample, size_t size)
 {
@@ -277,7 +288,7 @@ static void add_ranges(struct choice *choice, struct sample **keys, size_t n, si
 }
 
 /* Finds the ranges of n keys that begin with the same words, of this size. Returns the number of
- * events that are left to a shorter prefix, because they are too few. */
+ * events that are left to a shorter prefix, because they are too few or of one id. */
 /* NOLINTNEXTLINE(misc-no-recursion): a prefix has at most KV_PATTERN_PREFIX_BYTES words */
 static size_t find_ranges(struct choice *choice, struct sample **keys, size_t n, size_t size)
 {
@@ -294,7 +305,7 @@ static size_t find_ranges(struct choice *choice, struct sample **keys, size_t n,
                                : keys[first]->n_events;
         kv_fiber_step_by(end - first);
     }
-    if (n_events < RANGE_EVENTS_MIN && size > 0) {
+    if (size > 0 && (n_events < RANGE_EVENTS_MIN || (n == 1 && is_within_id(keys[0], size)))) {
         return n_events;
     }
     add_ranges(choice, keys, n, size);

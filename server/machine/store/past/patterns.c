@@ -275,28 +275,41 @@ static size_t shared_size(const struct kv_pattern *a, const struct kv_pattern *b
     return kv_slice_common_size(kv_pattern_prefix(a), kv_pattern_prefix(b));
 }
 
-/* Joins the neighbours with the longest common prefix. It frees an eighth, to be needed seldom. */
-static void make_room(struct kv_patterns *patterns, int64_t base)
+/* Returns the size of the whole words in so many bytes of the prefix, or else of its first byte. */
+static size_t words_size(const struct kv_pattern *pattern, size_t size)
 {
-    const size_t goal = patterns->max - kv_max_size(patterns->max / 8, 1);
-
-    KV_REACHED("patterns-overflowed");
-    while (patterns->n > goal) {
-        size_t best = 0, n = 1;
-
-        for (size_t i = 1; i < patterns->n; i++) {
-            best = kv_max_size(best, shared_size(&patterns->all[i - 1], &patterns->all[i]));
-        }
-        for (size_t i = 1; i < patterns->n; i++) {
-            if (patterns->n - (i - n) > goal &&
-                shared_size(&patterns->all[n - 1], &patterns->all[i]) == best) {
-                join(patterns, &patterns->all[n - 1], &patterns->all[i], base);
-            } else {
-                patterns->all[n++] = patterns->all[i];
-            }
-        }
-        patterns->n = n;
+    while (size > 1 && !(kinds[pattern->prefix[size - 1]] & KV_STYLE_SEPARATORS)) {
+        size--;
     }
+    return size;
+}
+
+/* Joins the patterns after the words that have the most different next words, such as session:. */
+static void join_most(struct kv_patterns *patterns, int64_t base)
+{
+    struct kv_pattern *all = patterns->all;
+    uint16_t counts[KV_PATTERN_PREFIX_BYTES + 1] = {0}; /* by the size of the words */
+    size_t most = 0, size = 0, first = 0, end;
+
+    for (size_t i = 1; i < patterns->n; i++) {
+        const size_t shared = shared_size(&all[i - 1], &all[i]);
+        const size_t words = words_size(&all[i], shared);
+
+        memset(counts + shared + 1, 0, (KV_PATTERN_PREFIX_BYTES - shared) * sizeof *counts);
+        if (words > 0 && ++counts[words] > most) {
+            most = counts[words];
+            size = words;
+            first = i;
+        }
+    }
+    while (first > 0 && shared_size(&all[first - 1], &all[first]) >= size) {
+        first--;
+    }
+    for (end = first + 1; end < patterns->n && shared_size(&all[first], &all[end]) >= size; end++) {
+        join(patterns, &all[first], &all[end], base);
+    }
+    memmove(&all[first + 1], &all[end], (patterns->n - end) * sizeof *all);
+    patterns->n -= end - first - 1;
 }
 
 static void put(struct kv_patterns *patterns, const struct kv_pattern *pattern, int64_t base)
@@ -305,7 +318,8 @@ static void put(struct kv_patterns *patterns, const struct kv_pattern *pattern, 
     size_t at;
 
     if (patterns->n >= patterns->max) {
-        make_room(patterns, base);
+        KV_REACHED("patterns-overflowed");
+        join_most(patterns, base);
     }
     at = count_up_to(patterns, patterns->n, prefix);
     if (at > 0 && kv_slice_equal(kv_pattern_prefix(&patterns->all[at - 1]), prefix)) {

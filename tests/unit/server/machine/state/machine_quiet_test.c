@@ -214,6 +214,35 @@ static void a_thousand_tenants_keep_their_configuration(void **state)
     }
 }
 
+/* Writes each of n new keys for a while. Returns the most patterns that there were. */
+static size_t churn_new_keys(const char *prefix, const char *suffix, int n)
+{
+    size_t most = 0;
+
+    for (int i = 0; i < n; i++) {
+        char key[KEY_BYTES];
+
+        snprintf(
+            key, sizeof key, "%s%08x-4c1f-%04x%s", prefix, below(UINT32_MAX), below(65536), suffix);
+        (void)churn(key, 1, BATCH);
+        most = store()->past.patterns.n > most ? store()->past.patterns.n : most;
+    }
+    return most;
+}
+
+static void keys_that_are_busy_for_a_while_get_one_pattern(void **state)
+{
+    const int64_t first = configure("job:config:limit");
+
+    (void)state;
+    assert_in_range(churn_new_keys("session:", "", 300), 1, 20);
+    store()->past.patterns.max = 64;
+    assert_int_equal(churn_new_keys("job:", ":state", 300), 64);
+    assert_in_range(store()->past.patterns.n, 1, 20);
+    rest();
+    assert_first_version("job:config:limit", first);
+}
+
 static void the_range_with_the_most_history_becomes_busy_and_frees_it(void **state)
 {
     const int64_t first = configure("cfg:limit");
@@ -393,6 +422,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_quiet_range_keeps_its_past_beside_any_neighbour),
         TEST(a_thousand_tenants_keep_their_configuration),
+        TEST(keys_that_are_busy_for_a_while_get_one_pattern),
         TEST(the_range_with_the_most_history_becomes_busy_and_frees_it),
         TEST(a_range_is_quiet_again_after_an_hour),
         TEST(quiet_events_give_way_to_long_ones),
