@@ -320,6 +320,11 @@ bool kv_machine_is_busy(const struct kv_machine *machine, const struct kv_key_sp
     return kv_past_is_busy(&machine->store, span);
 }
 
+int64_t kv_machine_busy_choice_ms(const struct kv_machine *machine)
+{
+    return machine->store.past.quiet.waits_until_ms;
+}
+
 bool kv_machine_holds_for(const struct kv_machine *machine, int64_t revision, uint64_t ms)
 {
     const struct kv_store *store = &machine->store;

@@ -50,6 +50,8 @@ bool kv_machine_wants_holds(const struct kv_machine *machine);
 /* As kv_past_is_open() and kv_past_is_busy(). */
 bool kv_machine_is_open(const struct kv_machine *machine, const struct kv_key_span *span);
 bool kv_machine_is_busy(const struct kv_machine *machine, const struct kv_key_span *span);
+/* Returns a time that changes whenever the cut waits for the holds of a new busy range. */
+int64_t kv_machine_busy_choice_ms(const struct kv_machine *machine);
 /* Tells whether a lasting hold keeps the revision for so long. */
 bool kv_machine_holds_for(const struct kv_machine *machine, int64_t revision, uint64_t ms);
 /* Returns the lowest revision that is held, or INT64_MAX. */

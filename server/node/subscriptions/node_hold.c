@@ -160,6 +160,8 @@ void kv_hold_note_gone(struct kv_node *node, const struct kv_watch *watch)
     hold_if_busy(node, &gone);
     if (gone.until_ms != 0) {
         remember(&node->watches.holds, &gone);
+    } else {
+        node->watches.holds.checks_lasting = true;
     }
 }
 
@@ -169,6 +171,7 @@ static bool find_lasting(struct kv_node *node, uint64_t now_ms, Kv__HistoryHold 
     struct kv_hold_proposer *holds = &node->watches.holds;
     int64_t revision;
 
+    holds->checks_lasting = false;
     for (size_t i = 0; holds->gone && i < kv_min_size(holds->n_gone, KV_GONE_WATCHES_MAX); i++) {
         if (holds->gone[i].until_ms > now_ms) {
             hold_if_busy(node, &holds->gone[i]);
@@ -214,17 +217,23 @@ void kv_hold_turn(struct kv_node *node)
     Kv__HistoryHold hold = KV__HISTORY_HOLD__INIT;
     Kv__Request request = KV__REQUEST__INIT;
     uint64_t now_ms;
+    bool looks;
 
     kv_hold_note_reads(node);
     if (!kv_machine_wants_holds(node->machine) || !kv_node_may_report(node, &node->reads.report)) {
         return;
     }
     now_ms = kv_node_now_ns(node) / 1000000;
-    if (now_ms < holds->looked_ms + LOOK_MS) {
-        return;
+    /* After a range has become busy, the next entry may be the one that cuts its history. */
+    looks = now_ms >= holds->looked_ms + LOOK_MS ||
+            holds->choice_ms != kv_machine_busy_choice_ms(node->machine);
+    if (looks) {
+        holds->looked_ms = now_ms;
+        holds->choice_ms = kv_machine_busy_choice_ms(node->machine);
+        holds->checks_lasting = true;
     }
-    holds->looked_ms = now_ms;
-    if (!find_plain(node, now_ms, &hold) && !find_lasting(node, now_ms, &hold)) {
+    if (!(looks && find_plain(node, now_ms, &hold)) &&
+        !(holds->checks_lasting && find_lasting(node, now_ms, &hold))) {
         return;
     }
     KV_REACHED("history-held");

@@ -49,6 +49,8 @@ struct kv_hold_proposer {
     /* The lasting hold that gone watches of busy ranges need. until_ms 0: none. */
     int64_t lasting_revision;
     uint64_t lasting_until_ms;
+    bool checks_lasting;        /* in the next turn that can propose */
+    int64_t choice_ms;          /* kv_machine_busy_choice_ms() at the last look */
     struct kv_gone_watch *gone; /* a ring of those of other ranges; NULL: there was none */
     size_t n_gone;              /* ever */
 };

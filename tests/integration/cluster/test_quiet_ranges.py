@@ -211,7 +211,7 @@ def test_a_watcher_of_a_busy_range_can_return_for_an_hour(node, bytes_before):
     for _ in range(2):
         overwrite(node)
         pass_minutes(node, 27)
-        # When a range becomes busy, a node has a second to propose its holds. It needs 100 ms.
+        # When a range becomes busy, a node has a second to propose its holds.
         let_age(node, 300)
     last = revision_of(node)
     events = watch(node, b"cache:", left + 1, last)

@@ -173,6 +173,8 @@ def test_an_upgraded_cluster_keeps_one_history_until_it_is_told(release, tmp_pat
 
         run(node.endpoint(), "config", "set", "short-history", "1")
         assert "short-history" not in node.kvctl("cluster", "upgrade").stderr
+        # A range is quiet until its history exceeds a second budget.
+        churn(node)
         churn(node)
         wait_until(lambda: node.ask_status().history_bytes < 3.2 * BUDGET, "short history is cut")
         assert node.get(b"app/host", at_revision=first).get.kv.value == b"old"
