@@ -16,10 +16,16 @@ enum {
     STRIDE_FIRST = 128, /* no archived event costs less, so a small history is counted exactly */
     RANGE_EVENTS_MIN = 4,
     WORD_LETTERS_MIN = 3, /* before a digit, if that is to begin another word */
-    HOT_SHARE = 16,
-    LARGE_SHARE = 3,
+    HOT_SHARE = 16,       /* of a style's bytes, for a key that is a range of its own; ... */
+    LARGE_SHARE = 3,      /* ... the same for a key with few events, or with a number */
+    HUGE_SHARE = 64,      /* of all bytes, which a key with both needs too */
     HOT_ROUNDS = 4,
     SIMILAR_TIMES = 4,
+    STEADY_EVENTS = 16, /* a family with fewer has a lower rank */
+};
+
+struct amount {
+    uint64_t bytes, n_events;
 };
 
 /* An event, and after merge_samples() the events of a key. */
@@ -35,7 +41,7 @@ struct sample {
 /* The keys that begin with `size` bytes of the sample's, and have the style. */
 struct range {
     const struct sample *sample;
-    uint64_t bytes;
+    struct amount amount;
     uint64_t family; /* is the same for ranges such as t1:cache: and t2:cache: */
     uint64_t rank;
     uint16_t style;
@@ -52,7 +58,7 @@ struct choice {
     size_t n_keys;
     struct range *ranges; /* each after those within it */
     size_t n_ranges;
-    uint64_t *style_bytes; /* by style; all are 0 outside of add_ranges() */
+    struct amount *styles; /* of each style; all are 0 outside of add_ranges() */
 };
 
 static struct kv_slice key_of(const struct sample *sample)
@@ -233,10 +239,11 @@ static uint64_t family_of(const struct sample *sample, size_t size)
 
 /* ---------------------------------------------------------------- ranges */
 
-static void add_range(struct choice *choice, struct sample *sample, size_t size, uint64_t bytes)
+static void
+add_range(struct choice *choice, struct sample *sample, size_t size, struct amount amount)
 {
     choice->ranges[choice->n_ranges++] = (struct range){.sample = sample,
-                                                        .bytes = bytes,
+                                                        .amount = amount,
                                                         .family = family_of(sample, size),
                                                         .size = (uint8_t)size,
                                                         .style = kv_style_of(key_of(sample), size)};
@@ -244,12 +251,14 @@ static void add_range(struct choice *choice, struct sample *sample, size_t size,
 
 /* Tells whether a key is a range of its own. Its style after a prefix of this size has `bytes`.
  * Keys with a number are seldom set apart. A few large events must not make all words busy. */
-static bool is_hot(const struct sample *key, size_t size, uint64_t bytes)
+static bool
+is_hot(const struct choice *choice, const struct sample *key, size_t size, uint64_t bytes)
 {
     const bool is_frequent = key->n_events >= RANGE_EVENTS_MIN;
 
     if (size > 0 && (kv_style_of(key_of(key), size) & KV_STYLE_DIGITS)) {
-        return is_frequent && key->bytes * LARGE_SHARE >= bytes;
+        return (is_frequent || key->bytes * HUGE_SHARE >= choice->bytes) &&
+               key->bytes * LARGE_SHARE >= bytes;
     }
     return key->bytes * (is_frequent || size == 0 ? HOT_SHARE : LARGE_SHARE) >= bytes;
 }
@@ -258,30 +267,34 @@ static bool is_hot(const struct sample *key, size_t size, uint64_t bytes)
  * after their prefix of this size. */
 static void add_ranges(struct choice *choice, struct sample **keys, size_t n, size_t size)
 {
-    uint64_t *bytes = choice->style_bytes;
-
     for (size_t i = 0; i < n; i++) {
-        bytes[kv_style_of(key_of(keys[i]), size)] += keys[i]->has_range ? 0 : keys[i]->bytes;
+        struct amount *all = &choice->styles[kv_style_of(key_of(keys[i]), size)];
+
+        if (!keys[i]->has_range) {
+            all->bytes += keys[i]->bytes;
+            all->n_events += keys[i]->n_events;
+        }
     }
     for (int round = 0; round < HOT_ROUNDS; round++) {
         for (size_t i = 0; i < n; i++) {
             struct sample *key = keys[i];
-            uint64_t *all = &bytes[kv_style_of(key_of(key), size)];
+            struct amount *all = &choice->styles[kv_style_of(key_of(key), size)];
 
-            if (!key->has_range && is_hot(key, size, *all)) {
-                add_range(choice, key, key->size, key->bytes);
+            if (!key->has_range && is_hot(choice, key, size, all->bytes)) {
+                add_range(choice, key, key->size, (struct amount){key->bytes, key->n_events});
                 key->has_range = true;
-                *all -= key->bytes;
+                all->bytes -= key->bytes;
+                all->n_events -= key->n_events;
             }
             kv_fiber_step();
         }
     }
     for (size_t i = 0; i < n; i++) {
-        uint64_t *all = &bytes[kv_style_of(key_of(keys[i]), size)];
+        struct amount *all = &choice->styles[kv_style_of(key_of(keys[i]), size)];
 
-        if (!keys[i]->has_range && *all > 0) {
+        if (!keys[i]->has_range && all->n_events > 0) {
             add_range(choice, keys[i], size, *all);
-            *all = 0;
+            *all = (struct amount){0};
         }
         keys[i]->has_range = true;
     }
@@ -325,7 +338,7 @@ static int compare_families(const void *a, const void *b)
 
     kv_fiber_step();
     return x->family != y->family ? compare_numbers(x->family, y->family)
-                                  : compare_numbers(x->bytes, y->bytes);
+                                  : compare_numbers(x->amount.bytes, y->amount.bytes);
 }
 
 /* No two ranges are equal, so the result does not depend on the algorithm of qsort(). */
@@ -334,31 +347,35 @@ static int compare_ranks(const void *a, const void *b)
     const struct range *x = *(struct range *const *)a, *y = *(struct range *const *)b;
 
     kv_fiber_step();
-    return x->rank != y->rank     ? compare_numbers(y->rank, x->rank)
-           : x->bytes != y->bytes ? compare_numbers(y->bytes, x->bytes)
-                                  : (x > y) - (x < y);
+    return x->rank != y->rank                   ? compare_numbers(y->rank, x->rank)
+           : x->amount.bytes != y->amount.bytes ? compare_numbers(y->amount.bytes, x->amount.bytes)
+                                                : (x > y) - (x < y);
 }
 
 /* Returns the ranges, the highest rank first. A rank is the history of the range's family, without
- * much larger ranges. So a thousand small caches come before one larger configuration. */
+ * much larger ranges. So a thousand small caches come before one larger configuration.
+ * A few large writes count less than churn, which goes on. */
 static struct range **rank_ranges(const struct choice *choice)
 {
     const size_t n = choice->n_ranges;
     struct range **order = kv_machine_alloc(n * sizeof(struct range *));
-    uint64_t bytes = 0;
+    struct amount sum = {0};
 
     for (size_t i = 0; i < n; i++) {
         order[i] = &choice->ranges[i];
     }
     qsort(order, n, sizeof(struct range *), compare_families);
     for (size_t i = 0, end = 0; i < n; i++) {
-        bytes = i > 0 && order[i - 1]->family == order[i]->family ? bytes : 0;
-        for (; end < n && order[end]->family == order[i]->family &&
-               order[end]->bytes <= SIMILAR_TIMES * order[i]->bytes;
-             end++) {
-            bytes += order[end]->bytes;
+        if (i > 0 && order[i - 1]->family != order[i]->family) {
+            sum = (struct amount){0};
         }
-        order[i]->rank = bytes;
+        for (; end < n && order[end]->family == order[i]->family &&
+               order[end]->amount.bytes <= SIMILAR_TIMES * order[i]->amount.bytes;
+             end++) {
+            sum.bytes += order[end]->amount.bytes;
+            sum.n_events += order[end]->amount.n_events;
+        }
+        order[i]->rank = sum.bytes * kv_min_u64(sum.n_events, STEADY_EVENTS);
     }
     qsort(order, n, sizeof(struct range *), compare_ranks);
     return order;
@@ -371,13 +388,13 @@ static uint64_t choose(struct choice *choice, struct kv_store *store, uint64_t b
     struct range **order;
 
     choice->ranges = kv_machine_alloc(choice->n_keys * sizeof *choice->ranges);
-    choice->style_bytes = kv_machine_alloc(KV_STYLES * sizeof(uint64_t));
-    memset(choice->style_bytes, 0, KV_STYLES * sizeof(uint64_t));
+    choice->styles = kv_machine_alloc(KV_STYLES * sizeof *choice->styles);
+    memset(choice->styles, 0, KV_STYLES * sizeof *choice->styles);
     (void)find_ranges(choice, choice->keys, choice->n_keys, 0);
     order = rank_ranges(choice);
     for (size_t i = 0; i < choice->n_ranges && (i == 0 || bytes > budget); i++) {
         order[i]->is_chosen = true;
-        bytes -= order[i]->bytes;
+        bytes -= order[i]->amount.bytes;
     }
     /* A range within a chosen one needs no pattern. */
     for (size_t i = choice->n_ranges; i-- > 0;) {
@@ -393,7 +410,7 @@ static uint64_t choose(struct choice *choice, struct kv_store *store, uint64_t b
         }
     }
     free(order);
-    free(choice->style_bytes);
+    free(choice->styles);
     free(choice->ranges);
     free(choice->keys);
     return bytes;

@@ -114,7 +114,8 @@ const char *kv_past_advice(const struct kv_store *store, int64_t floor)
 {
     return store->past.has_classes && floor > kv_store_long_oldest(store)
                ? "; Redis, Memcached or DynamoDB clients write much here, so the history is short: "
-                 "name other keys, protect them, or see the setting short-history"
+                 "name other keys, protect them, or see the settings short-history and "
+                 "history-bytes"
                : "";
 }
 

@@ -265,6 +265,22 @@ static void the_range_with_the_most_history_becomes_busy_and_frees_it(void **sta
     assert_null(kv_tree_find(&store()->tree, kv_slice_str("log:0")));
 }
 
+/* At first the hash has more history than any of the caches. */
+static void a_large_hash_outlasts_many_kinds_of_churn(void **state)
+{
+    const int64_t first = send(call_hash_set(&arena, "routes", 0, 1500, "a"));
+
+    (void)state;
+    (void)send(call_hash_set(&arena, "routes", 0, 1500, "b"));
+    for (int round = 0; round < 40; round++) {
+        for (char format[] = "a:%u"; format[0] <= 'h'; format[0]++) {
+            (void)churn(format, 20, BATCH);
+        }
+    }
+    rest();
+    assert_true(store()->history.oldest_revision > first + 1 && has_past("routes", first));
+}
+
 static void a_range_is_quiet_again_after_an_hour(void **state)
 {
     const int64_t busy = churn("import:%u", 100, CHURN);
@@ -424,6 +440,7 @@ int main(void)
         TEST(a_thousand_tenants_keep_their_configuration),
         TEST(keys_that_are_busy_for_a_while_get_one_pattern),
         TEST(the_range_with_the_most_history_becomes_busy_and_frees_it),
+        TEST(a_large_hash_outlasts_many_kinds_of_churn),
         TEST(a_range_is_quiet_again_after_an_hour),
         TEST(quiet_events_give_way_to_long_ones),
         TEST(an_upgrade_keeps_what_the_history_still_has),
