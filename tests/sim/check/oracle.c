@@ -89,7 +89,10 @@ static void end_entry(struct oracle *oracle)
     };
     const size_t n_busy = ranges_count_busy(machine);
     const bool is_all_kept = cut.was_over_budget && ranges_are_all_quiet_kept(machine);
-    const bool has_hold = now_ms < oracle->held_until_ms && oracle->held_revision >= oldest;
+    /* A hold ends when history-age passes it. */
+    const bool has_hold =
+        now_ms < oracle->held_until_ms && oracle->held_revision >= oldest &&
+        (uint64_t)(now_ms - oracle->moments[oracle->oldest_moment].time_ms) <= cut.max_age_ms;
 
     kv_machine_end(machine);
     if (is_all_kept && ranges_count_busy(machine) > n_busy) {
