@@ -81,24 +81,28 @@ def test_a_write_to_a_full_store_says_at_once_why_it_waits(tmp_path):
             assert line.startswith("kvctl: waiting for space: the store is full")
 
 
+def set_data_limit(cluster, limit):
+    """Returns standard error, without the line that a large limit has moved history-bytes."""
+    result = cluster.kvctl("config", "set", "data-limit", str(limit))
+    assert result.returncode == 0 and "warning" not in result.stdout
+    return re.sub(r"^kvctl config set: this also changed history-bytes .*\n", "", result.stderr)
+
+
 def test_a_data_limit_above_the_memory_is_a_warning_also_after_a_start(tmp_path):
     with Cluster(tmp_path, nodes=1) as cluster:
         node = cluster.nodes[1]
         assert node.client().put(b"key", b"value").code == kv.OK
         fitting = node.ask_status().data_limit_bytes
         # As from a first leader whose memory is a few percent larger.
-        result = cluster.kvctl("config", "set", "data-limit", str(fitting * 105 // 100))
-        assert (result.returncode, result.stderr, shown(node)) == (0, "", {})
-        result = cluster.kvctl("config", "set", "data-limit", str(fitting * 2))
-        assert result.returncode == 0 and "warning" not in result.stdout
+        assert (set_data_limit(cluster, fitting * 105 // 100), shown(node)) == ("", {})
+        errors = set_data_limit(cluster, fitting * 2)
         text = shown(node)["data-limit-above-memory"]
-        assert result.stderr == f"kvctl config set: warning: {text}\n"
+        assert errors == f"kvctl config set: warning: {text}\n"
         node.terminate()
         node.start()
         begins = ("warning", "data-limit-above-memory")
         wait_until(lambda: logged(node) == [begins, begins], "the start warns")
         # The limit that the warning names ends it.
         advised = re.search(r"holds only (\w+)", text)[1]
-        result = cluster.kvctl("config", "set", "data-limit", advised)
-        assert (result.returncode, result.stderr, shown(node)) == (0, "", {})
+        assert (set_data_limit(cluster, advised), shown(node)) == ("", {})
         assert logged(node)[2:] == [("warning_ended", "data-limit-above-memory")]
