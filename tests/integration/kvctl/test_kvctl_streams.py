@@ -245,7 +245,7 @@ def test_the_loss_of_the_majority_is_said(tmp_path):
     with Cluster(tmp_path) as cluster:
         endpoints = cluster.endpoints()
         run(endpoints, "-t", "60s", "put", "first", "x")
-        with Staying(endpoints, tmp_path, "watch", "far/", "--prefix") as watch, \
+        with Staying(endpoints, tmp_path, "watch", "far/", "--prefix", "--rev", "1") as watch, \
                 Staying(endpoints, tmp_path, "subscribe", "far") as subscribe, \
                 Staying(endpoints, tmp_path, "elect", "far", "--observe") as observe:
             observe.wait_lines(1)
