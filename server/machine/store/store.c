@@ -321,15 +321,17 @@ static bool classify(struct kv_store *store, struct kv_record *record)
     return false;
 }
 
-/* Returns what the change deletes: the key, or elements of its large collection. */
+/* Returns what the change deletes: the key, or the bytes by which a large collection shrinks. That
+ * may be a new collection, as after LTRIM. A string that is replaced is no deletion. */
 static uint64_t deleted_bytes(const struct kv_record *record)
 {
     const struct kv_record *older = record->older;
     const uint64_t before = kv_record_data_bytes(older), after = kv_record_data_bytes(record);
 
-    return record->tombstone                                                ? before
-           : kv_record_has_same_collection(older, record) && before > after ? before - after
-                                                                            : 0;
+    if (record->tombstone) {
+        return before;
+    }
+    return before > after && !kv_record_is_paged(older) ? before - after : 0;
 }
 
 static void count_version(struct kv_store *store, struct kv_record *record, bool keeps_collection)
@@ -390,7 +392,7 @@ static KV_FLAT void commit(struct kv_store *store, struct kv_record *record, boo
         return;
     }
     kv_past_count_short(store, record);
-    if ((record->tombstone || record->is_large) && record->older && !keeps_collection &&
+    if (record->older && (record->tombstone || record->older->is_large) && !keeps_collection &&
         store->writer != KV_WRITER_NONE) {
         store->past.deleted_bytes += deleted_bytes(record);
     }

@@ -190,10 +190,12 @@ def test_no_tenant_loses_its_configuration_to_its_cache(node, writer):
 
 
 def pass_minutes(node, minutes):
+    """Also passes the second for which a cut waits when a range has become busy."""
     began_ms = node.ask_status().cluster_time_ms
     node.set_clock(ahead_s=60 * minutes)
     let_age(node, 0)
     assert node.ask_status().cluster_time_ms >= began_ms + 60000 * minutes
+    let_age(node)
 
 
 def wait_without_watches(node):
@@ -211,8 +213,6 @@ def test_a_watcher_of_a_busy_range_can_return_for_an_hour(node, bytes_before):
     for _ in range(2):
         overwrite(node)
         pass_minutes(node, 27)
-        # When a range becomes busy, a node has a second to propose its holds.
-        let_age(node, 300)
     last = revision_of(node)
     events = watch(node, b"cache:", left + 1, last)
     assert [event.mod_revision for event in events] == [*range(left + 1, last + 1)]
@@ -256,6 +256,7 @@ def test_a_mass_deletion_can_be_rolled_back_for_15_minutes(node, commands):
     assert run(node.endpoint(), "count", "--prefix", "page:") == "0\n"
     overwrite(node)
     pass_minutes(node, 14)
+    wait_for_cut(node, len(PAGES))
     run(node.endpoint(), "-t", "60s", "rollback", "--all", "--to", revision)
     with node.redis() as redis:
         restored = [*map(decode, ask(redis, [["GET", key] for key in PAGES]))]
@@ -266,27 +267,46 @@ def test_a_mass_deletion_can_be_rolled_back_for_15_minutes(node, commands):
     wait_for_cut(node, revision + 1)
 
 
+# For each type: the command that adds an element, the one that removes the oldest, and the read.
+LIST = (lambda i: ["RPUSH", "jobs", b"%400d" % i], ["LPOP", "jobs"], ["LRANGE", "jobs", 0, -1])
+ZSET = (lambda i: ["ZADD", "jobs", i, b"%400d" % i], ["ZPOPMIN", "jobs"], ["ZRANGE", "jobs", 0, -1])
+STREAM = (lambda i: ["XADD", "jobs", "*", "f", b"%400d" % i], ["XTRIM", "jobs", "MAXLEN", 5000],
+          ["XRANGE", "jobs", "-", "+"])
+ELEMENT_DELETIONS = {
+    "DEL": (LIST, ["DEL", "jobs"]),
+    "SET": (LIST, ["SET", "jobs", "none"]),
+    "LTRIM to one": (LIST, ["LTRIM", "jobs", 0, 0]),
+    "LTRIM to a fifth": (LIST, ["LTRIM", "jobs", 0, 999]),
+    "ZREMRANGEBYRANK": (ZSET, ["ZREMRANGEBYRANK", "jobs", 1, -1]),
+    "ZRANGESTORE": (ZSET, ["ZRANGESTORE", "jobs", "jobs", 0, 0]),
+    "XTRIM": (STREAM, ["XTRIM", "jobs", "MAXLEN", 0]),
+}
+
+
 @new_node_with_clock
-@pytest.mark.parametrize("deletion", [["DEL", "jobs"], ["LTRIM", "jobs", 0, 0]],
-                         ids=lambda words: words[0])
-def test_the_deleted_elements_of_a_busy_list_can_be_rolled_back(node, deletion):
-    jobs = [b"%25000d" % i for i in range(100)]
-    once = b"".join(encode("RPUSH", "jobs", job) + encode("LPOP", "jobs") for job in jobs)
-    busy_cache.send(node, encode("RPUSH", "jobs", *jobs) + 20 * once)
+@pytest.mark.parametrize("kind, deletion", ELEMENT_DELETIONS.values(), ids=ELEMENT_DELETIONS)
+def test_the_deleted_elements_of_a_busy_key_can_be_rolled_back(node, kind, deletion):
+    add, remove, read = kind
+    busy_cache.send(node, b"".join(encode(*add(i)) + (encode(*remove) if i >= 5000 else b"")
+                                   for i in range(50000)))
     revision = revision_of(node)
+    with node.redis() as redis:
+        before = redis.call(*read)
     busy_cache.send(node, encode(*deletion))
     overwrite(node, total_bytes=2 * CHURN_BYTES)
     pass_minutes(node, 14)
+    wait_for_cut(node, revision // 2)
     run(node.endpoint(), "rollback", "jobs", "--to", revision)
     with node.redis() as redis:
-        assert decode(redis.call("LRANGE", "jobs", 0, -1)) == jobs
+        assert len(before) > 2_000_000 and operator.eq(redis.call(*read), before)
 
 
 @new_node_with_clock
-def test_expiry_and_small_deletions_leave_no_hold(node):
+def test_expiry_small_deletions_and_replaced_strings_leave_no_hold(node):
     overwrite(node, PAGES, value_bytes=25000)
     revision = revision_of(node)
-    commands = [["DEL", *PAGES[:30]], *(["EXPIRE", key, 30] for key in PAGES[30:])]
+    commands = [*3 * [["APPEND", PAGES[0], "v" * 900_000]], ["SET", PAGES[0], "v"],
+                ["DEL", *PAGES[:30]], *(["EXPIRE", key, 30] for key in PAGES[30:])]
     busy_cache.send(node, b"".join(encode(*words) for words in commands))
     pass_minutes(node, 1)
     wait_until(lambda: node.ask_status().keys == 1, "the pages expire")

@@ -153,6 +153,20 @@ static int trim_each(const struct deletion *deletion, const Kv__StreamRetention 
     return status;
 }
 
+/* Frees some of n trimmed entries, which the commit counts as deleted bytes. The others are counted
+ * here, with the average size of an element. */
+static void free_trimmed(struct kv_machine *machine, struct kv_machine_stream *stream, uint64_t n)
+{
+    const struct kv_large before = stream->collection.large;
+    uint64_t n_left;
+
+    kv_free_garbage(machine, stream, kv_min_u64(n, KV_STREAM_FREED_MAX));
+    n_left = n - (before.count - stream->collection.large.count);
+    if (n_left > 0 && before.count > 0 && kv_writer_is_short(machine->store.writer)) {
+        machine->store.past.deleted_bytes += n_left * (before.bytes / before.count);
+    }
+}
+
 int kv_apply_retention(struct kv_machine *machine,
                        struct kv_machine_stream *stream,
                        const Kv__StreamRetention *trim,
@@ -174,7 +188,7 @@ int kv_apply_retention(struct kv_machine *machine,
     }
     if (n > 0) {
         KV_REACHED("stream-trimmed");
-        kv_free_garbage(machine, stream, kv_min_u64(n, KV_STREAM_FREED_MAX));
+        free_trimmed(machine, stream, n);
     }
     *ret_n = n;
     return 0;
