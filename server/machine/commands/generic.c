@@ -251,6 +251,23 @@ static void delete_surveyed(struct deletion *deletion)
     }
 }
 
+/* A deletion that ends at its limit is a piece of a larger one, such as flush_all or DeleteTable.
+ * The keys that are left count as deleted too, with the average size of the piece's keys. */
+static void count_later_pieces(const struct deletion *deletion, uint64_t piece_bytes)
+{
+    struct kv_store *store = &deletion->machine->store;
+    const Kv__Delete *command = deletion->command;
+
+    if (command->limit == 0 || deletion->n_deleted < command->limit) {
+        return;
+    }
+    for (size_t i = 0; i < command->n_ranges; i++) {
+        store->past.deleted_bytes +=
+            kv_walk_count(store, command->ranges[i]) * (piece_bytes / deletion->n_deleted);
+        kv_fiber_step();
+    }
+}
+
 static int
 delete_at_once(struct kv_machine *machine, const Kv__Delete *command, struct kv_answer *answer)
 {
@@ -260,6 +277,7 @@ delete_at_once(struct kv_machine *machine, const Kv__Delete *command, struct kv_
     struct deletion deletion = {.machine = machine,
                                 .command = command,
                                 .walk = {.skips_protected = skips_protected, .arg = &deletion}};
+    const uint64_t deleted_bytes = machine->store.past.deleted_bytes;
     int status = survey(&deletion, answer);
 
     /* Tombstones take memory, too. A page of keys can always be deleted. */
@@ -274,6 +292,7 @@ delete_at_once(struct kv_machine *machine, const Kv__Delete *command, struct kv_
     }
     kv_machine_reserve_kvs(machine, command->return_previous ? deletion.n_found : 0);
     delete_surveyed(&deletion);
+    count_later_pieces(&deletion, machine->store.past.deleted_bytes - deleted_bytes);
     answer->result.delete_.deleted = deletion.n_deleted;
     if (command->return_previous) {
         answer->result.delete_.n_previous = deletion.n_deleted;

@@ -13,7 +13,7 @@ import pytest
 import busy_cache
 from busy_cache import CACHE_KEYS, CHURN_BYTES, let_age, overwrite, wait_for_cut
 from console_api import api
-from dynamo import Dynamo
+from dynamo import Dynamo, item
 from kvcluster import STREAM_ITEM, WITH_REDIS, kv, wait_until
 from kvctl_process import run
 from memcached import Memcached, store
@@ -43,10 +43,10 @@ def watch(node, start, first, last):
         client.send_request(watch=kv.Watch(range=prefix(start), start_revision=first,
                                            credit=1 << 30))
         while True:
-            item = client.receive(STREAM_ITEM)
-            assert not item.end, item.message
-            events += [event.kv for event in item.watch.events if event.kv.mod_revision <= last]
-            if item.revision >= last:
+            part = client.receive(STREAM_ITEM)
+            assert not part.end, part.message
+            events += [event.kv for event in part.watch.events if event.kv.mod_revision <= last]
+            if part.revision >= last:
                 return events
 
 
@@ -265,6 +265,37 @@ def test_a_mass_deletion_can_be_rolled_back_for_15_minutes(node, commands):
     # The rollback has deleted the cache, which is another mass deletion.
     pass_minutes(node, 17)
     wait_for_cut(node, revision + 1)
+
+
+def flush_memcached(node):
+    """Writes items, and deletes them. Returns the status between, as delete_table() does."""
+    busy_cache.send(node, b"".join(encode("SET", f"memcached/{i}", "v" * 30) for i in range(50000)))
+    before = node.ask_status()
+    with Memcached(dial(node.ports["client"], None)) as memcached:
+        assert memcached.talk(b"flush_all\r\n") == b"OK\r\n"
+    return before
+
+
+def delete_table(node):
+    with contextlib.closing(node.connect(Dynamo)) as db:
+        table = db.create({"TableName": "carts"})
+        table.fill([item(p=f"cart{i}", text="v" * 400) for i in range(5000)])
+        before = node.ask_status()
+        table.call("DeleteTable")
+    return before
+
+
+@new_node_with_clock
+@pytest.mark.parametrize("delete", [flush_memcached, delete_table])
+def test_a_deletion_in_small_pieces_is_one_mass_deletion(node, delete):
+    overwrite(node, total_bytes=2 * CHURN_BYTES)
+    before = delete(node)
+    wait_until(lambda: node.ask_status().keys == len(CACHE_KEYS), "all pieces are deleted")
+    overwrite(node, total_bytes=2 * CHURN_BYTES)
+    pass_minutes(node, 14)
+    wait_for_cut(node, len(CACHE_KEYS))
+    run(node.endpoint(), "-t", "60s", "rollback", "--all", "--to", before.revision)
+    assert node.ask_status().keys == before.keys
 
 
 # For each type: the command that adds an element, the one that removes the oldest, and the read.
