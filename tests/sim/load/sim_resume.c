@@ -105,10 +105,23 @@ static bool has_noticed(struct sim *sim, const struct sim_client *client)
     return true;
 }
 
+/* A stream without progress reports does not show that it still waits for a connection. */
+static bool has_resumed_all(const struct sim_client *client)
+{
+    size_t n = 0;
+
+    for (unsigned i = 0; i < KV_CLIENT_ENDPOINTS_MAX; i++) {
+        n += client->conns[i] != 0 ? client->session->endpoints[i].streams.count : 0;
+    }
+    return n >= SIM_STREAMS_MAX;
+}
+
 bool sim_resume_is_caught_up(struct sim *sim, int64_t revision)
 {
     for (unsigned i = 0; i < sim->profile.n_resumers; i++) {
-        if (!has_noticed(sim, &sim->clients[sim->profile.n_clients + i])) {
+        const struct sim_client *client = &sim->clients[sim->profile.n_clients + i];
+
+        if (!has_noticed(sim, client) || !has_resumed_all(client)) {
             return false;
         }
         for (unsigned k = 0; k < SIM_STREAMS_MAX; k++) {
