@@ -68,7 +68,8 @@ const char *const sim_profile_names[] = {"calm",
 #define LARGE_SEGMENT_BYTES (3 * KV_MIB)
 #define LARGE_LOG_BYTES (512 * KV_KIB) /* between two snapshots */
 enum { SEGMENT_WISHED_BYTES = 256 * KV_KIB };
-enum { MANY_BYTES = 5000 }; /* of a transaction of many keys */
+enum { MANY_BYTES = 5000 };       /* of a transaction of many keys */
+enum { DOCUMENTS_BYTES = 20000 }; /* of the padded JSON documents that meet in one entry */
 
 static uint64_t pick(struct sim *sim, uint64_t first, uint64_t last)
 {
@@ -487,7 +488,8 @@ void sim_profile_choose(struct sim *sim)
     while (profile->pipeline > 1 && request_bytes * profile->pipeline > SEGMENT_WISHED_BYTES) {
         profile->pipeline--;
     }
-    while (profile->segment_bytes < profile->pipeline * request_bytes + 8192) {
+    while (profile->segment_bytes < profile->pipeline * request_bytes + 8192 +
+                                        (profile->types_percent > 0 ? DOCUMENTS_BYTES : 0)) {
         profile->segment_bytes *= 2;
     }
     if (profile->n_nodes == 1) {
