@@ -71,11 +71,28 @@ static int64_t oldest_of(const struct history_call *call)
     return oldest;
 }
 
+/* Returns the lowest revision that an answered write has made, other than by a raise. */
+static int64_t first_written(const struct history *history)
+{
+    int64_t first = INT64_MAX;
+
+    for (size_t i = 0; i < history->n_calls; i++) {
+        const struct history_call *call = &history->calls[i];
+
+        if (call->n_effects > 0 && call->has_reply && call->status == 0 && call->revision < first &&
+            oldest_of(call) == 0) {
+            first = call->revision;
+        }
+    }
+    return first;
+}
+
 struct order {
     const struct history *history;
     struct checkers *checkers;
     int64_t known;    /* newest revision that was told so far */
     int64_t oldest;   /* that a compaction told */
+    int64_t written;  /* see first_written() */
     int64_t *floors;  /* by call: what was known when it was asked */
     int64_t *oldests; /* likewise */
 };
@@ -95,7 +112,9 @@ static void check_return(struct order *order, const struct history_call *call)
                       call->revision,
                       order->floors[number]);
     }
-    if (past > 0 && past < order->oldests[number]) {
+    /* After a raise of the empty store, the first revision is as readable as the raised one. */
+    if (past > 0 && past < order->oldests[number] &&
+        (past > KV_REVISION_FIRST || order->written <= order->oldests[number])) {
         checkers_fail(order->checkers,
                       "%s of client %u was answered from revision %" PRId64
                       ", before it was asked a compaction had left %" PRId64,
@@ -111,7 +130,8 @@ static void check_return(struct order *order, const struct history_call *call)
 void history_check_real_time(struct history *history, struct checkers *checkers)
 {
     struct moment *moments = malloc((2 * history->n_calls + 1) * sizeof *moments);
-    struct order order = {.history = history, .checkers = checkers};
+    struct order order = {
+        .history = history, .checkers = checkers, .written = first_written(history)};
     size_t n = 0;
 
     order.floors = calloc(history->n_calls + 1, sizeof *order.floors);
