@@ -242,6 +242,24 @@ bool history_exceeds_limits(const struct kv_machine *machine)
     return bytes > kv_machine_history_room(machine) || bytes > machine->settings.history_bytes;
 }
 
+bool history_can_hold(struct kv_machine *machine, int64_t revision)
+{
+    struct kv_store *store = &machine->store;
+    const struct kv_machine_history *log = &store->history;
+    const uint64_t end = kv_history_find(log, revision + 1);
+    const size_t mark = kv_copies_mark(&store->copies);
+    uint64_t bytes = kv_store_history_bytes(store) + kv_store_oldest_bytes(store);
+
+    for (uint64_t at = kv_history_find(log, log->base_revision + 1); at < end; at++) {
+        const struct kv_record *record = kv_history_peek(log, at);
+
+        bytes += kv_archived_cost(record, kv_record_older(record, &store->copies));
+        kv_copies_rewind(&store->copies, mark);
+    }
+    return revision >= log->oldest_revision && bytes <= kv_machine_history_room(machine) &&
+           bytes <= machine->settings.history_bytes;
+}
+
 void history_check_cut(const struct history_cut *cut, struct checkers *checkers)
 {
     const uint64_t term = checkers_entry(checkers, cut->index)->term;

@@ -119,6 +119,9 @@ void history_check_real_time(struct history *history, struct checkers *checkers)
 void history_step(struct history *history, struct kv_machine *machine, const Kv__Request *request);
 /* Tells whether the machine's history is over a limit of its size. */
 bool history_exceeds_limits(const struct kv_machine *machine);
+/* Tells whether the history has the revision, and is within those limits also when the events up to
+ * there are archived, which makes them larger. */
+bool history_can_hold(struct kv_machine *machine, int64_t revision);
 /* A step of the log that has moved the oldest readable revision. */
 struct history_cut {
     uint64_t index;

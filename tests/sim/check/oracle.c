@@ -91,7 +91,7 @@ static void end_entry(struct oracle *oracle)
     const bool is_all_kept = cut.was_over_budget && ranges_are_all_quiet_kept(machine);
     /* A hold ends when history-age passes it. */
     const bool has_hold =
-        now_ms < oracle->held_until_ms && oracle->held_revision >= oldest &&
+        now_ms < oracle->held_until_ms && history_can_hold(machine, oracle->held_revision) &&
         (uint64_t)(now_ms - oracle->moments[oracle->oldest_moment].time_ms) <= cut.max_age_ms;
 
     kv_machine_end(machine);
