@@ -28,7 +28,7 @@ set(unoptimized $<$<CONFIG:RelWithDebInfo>:-O0>)
 
 # Stand-ins for disk, network and clock, for the tests of the layers that reach the outside through
 # raft/io/env.h.
-file(GLOB_RECURSE support_sources CONFIGURE_DEPENDS support/*.c)
+file(GLOB_RECURSE support_sources CONFIGURE_DEPENDS support/c/*.c)
 add_library(kv_test_support STATIC ${support_sources})
 target_link_libraries(kv_test_support PUBLIC kvraft PRIVATE PkgConfig::CMOCKA Kv::Raft PkgConfig::UV)
 

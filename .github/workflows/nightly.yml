@@ -10,7 +10,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [heavy, asan, tsan, packages, seeds, limits, lifecycle, cgroup, faults=1/2, faults=2/2]
+        part: [heavy, asan, tsan, packages, seeds, limits, lifecycle, volumes, cgroup, faults=1/2, faults=2/2]
     uses: ./.github/workflows/debian.yml
     with:
       command: .ci/nightly ${{ matrix.part }}
