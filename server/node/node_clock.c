@@ -51,7 +51,6 @@ void kv_node_clock_leads(struct kv_node *node)
         node->expiring_wanted = 1;
         node->expiring_took_ns = 0;
         node->epoch_due_ms = 0;
-        node->renewed_ms = node->time_base_ms - KV_RENEWAL_MS;
         kv_node_renewals_lead(node);
     }
     node->led_term = term;

@@ -194,6 +194,12 @@ struct kv_node_memory {
     bool has_warned;            /* see kv_node_warn_of_size() */
 };
 
+/* When the leader's next entry with renewals of leases is due, in cluster time. */
+struct kv_renewals {
+    int64_t due_ms;
+    int64_t latest_ms; /* up to which further renewals postpone it */
+};
+
 struct kv_node_packing {
     uint64_t changes;     /* of the machine, at the last turn */
     uint64_t heat;        /* recent changes ... */
@@ -262,7 +268,6 @@ struct kv_node {
     uint32_t known_by_all;     /* the newest version of the machine that all members know, ... */
     uint64_t known_since_ns;   /* ... and since when */
     uint64_t version_due_ns;   /* see kv_node_awaits_version(); 0 until a leader is known */
-    int64_t renewed_ms;        /* cluster time of our newest entry with renewals */
     int64_t time_proposed_ms;  /* cluster time of our newest entry */
     unsigned expiring_wanted;  /* entries without commands that may be under way at once */
     uint64_t expiring_took_ns; /* to apply the last of them, if it has left some */
@@ -270,6 +275,7 @@ struct kv_node {
     int64_t epoch_due_ms;      /* cluster time of the next look at the Unix time */
     uint64_t clock_wake_ms;    /* when the next one may be needed */
 
+    struct kv_renewals renewals;
     struct kv_leavings leavings;       /* while we lead: what the machine is to be told */
     uint64_t parked_term;              /* of ours, which has begun with parking what waited */
     uint64_t waits_term, waits_leader; /* when pops and writes were last sent again */
@@ -456,11 +462,12 @@ void kv_node_epoch_turn(struct kv_node *node);
 /* Gathered with others. A keepalive that its client has blown up is a write like any other: many of
  * them, or one that no entry takes, would hold the rest up. */
 bool kv_node_is_renewal(const struct kv_op *op);
+void kv_node_queue_renewal(struct kv_node *node, struct kv_op *op);
 /* How many of the renewals that wait go first into an entry of this time, and their bytes. When not
  * all of them do, the time becomes one that ends none of the others' leases. */
 uint32_t kv_node_renewals(const struct kv_node *node, int64_t *time_ms, size_t *ret_bytes);
-/* Some are in an entry of this time, which is under way. */
-void kv_node_renewals_proposed(struct kv_node *node, int64_t time_ms);
+/* Notes that an entry of this time has taken n of them. */
+void kv_node_renewals_proposed(struct kv_node *node, int64_t time_ms, uint32_t n);
 /* We lead from now on, or no longer: a renewal waits where it has its way. */
 void kv_node_renewals_lead(struct kv_node *node);
 void kv_node_renewals_follow(struct kv_node *node);

@@ -1,9 +1,13 @@
-/* Renewals of leases (docs/internals/write-path.md): the leader gathers them, its own clients' and
- * forwarded ones, and logs those that wait in one entry at most twice a second, the first one at
- * once. They stand in front of everything else there, so that no entry ends a lease whose renewal
- * waits: one whose time reaches the deadline of any lease takes all that wait. */
+/* Renewals of leases (docs/internals/write-path.md). The leader logs the first one at once, and
+ * later ones gather behind its entry. They stand in front of everything else in an entry, so that
+ * no entry ends a lease whose renewal waits: one whose time reaches the deadline of any lease takes
+ * all that wait. */
 #include "common/reached.h"
 #include "server/node/node_internal.h"
+
+/* An entry with several renewals shows that there are several holders. Their next renewals then
+ * gather until none has arrived for QUIET_MS. A holder that is alone never waits. */
+enum { QUIET_MS = 2, GATHERING_MS_MAX = 25 };
 
 bool kv_node_is_renewal(const struct kv_op *op)
 {
@@ -30,8 +34,8 @@ uint32_t kv_node_renewals(const struct kv_node *node, int64_t *time_ms, size_t *
     size_t bytes = 0, leases = 0;
 
     *ret_bytes = 0;
-    if (!ends_some && (*time_ms < node->renewed_ms + KV_RENEWAL_MS ||
-                       kv_node_has_proposed(node, KV_OP_RENEWAL))) {
+    if (!ends_some &&
+        (*time_ms < node->renewals.due_ms || kv_node_has_proposed(node, KV_OP_RENEWAL))) {
         return 0;
     }
     if (ends_some && node->lists[KV_OP_RENEWAL].first) {
@@ -54,9 +58,23 @@ uint32_t kv_node_renewals(const struct kv_node *node, int64_t *time_ms, size_t *
     return n;
 }
 
-void kv_node_renewals_proposed(struct kv_node *node, int64_t time_ms)
+void kv_node_renewals_proposed(struct kv_node *node, int64_t time_ms, uint32_t n)
 {
-    node->renewed_ms = time_ms - (node->lists[KV_OP_RENEWAL].first ? KV_RENEWAL_MS : 0);
+    const bool gathers = n > 1 && !node->lists[KV_OP_RENEWAL].first;
+
+    node->renewals = (struct kv_renewals){.latest_ms = gathers ? time_ms + GATHERING_MS_MAX : 0};
+}
+
+void kv_node_queue_renewal(struct kv_node *node, struct kv_op *op)
+{
+    struct kv_renewals *renewals = &node->renewals;
+
+    if (renewals->due_ms < renewals->latest_ms) {
+        const int64_t quiet_ms = kv_node_cluster_time_ms(node) + QUIET_MS;
+
+        renewals->due_ms = quiet_ms < renewals->latest_ms ? quiet_ms : renewals->latest_ms;
+    }
+    kv_node_move(node, op, KV_OP_RENEWAL);
 }
 
 static void move_renewals(struct kv_node *node, enum kv_op_state from, enum kv_op_state to)
@@ -75,6 +93,7 @@ static void move_renewals(struct kv_node *node, enum kv_op_state from, enum kv_o
 
 void kv_node_renewals_lead(struct kv_node *node)
 {
+    node->renewals = (struct kv_renewals){0};
     move_renewals(node, KV_OP_QUEUED, KV_OP_RENEWAL);
 }
 
@@ -85,5 +104,5 @@ void kv_node_renewals_follow(struct kv_node *node)
 
 int64_t kv_node_renewals_due_ms(const struct kv_node *node)
 {
-    return node->lists[KV_OP_RENEWAL].first ? node->renewed_ms + KV_RENEWAL_MS : INT64_MAX;
+    return node->lists[KV_OP_RENEWAL].first ? node->renewals.due_ms : INT64_MAX;
 }

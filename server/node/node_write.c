@@ -226,7 +226,7 @@ static bool propose_batch(struct kv_node *node, const struct batch *batch)
     }
     node->time_proposed_ms = batch->time_ms;
     if (batch->n_renewals > 0) {
-        kv_node_renewals_proposed(node, batch->time_ms);
+        kv_node_renewals_proposed(node, batch->time_ms, batch->n_renewals);
     }
     return true;
 }
@@ -289,7 +289,7 @@ KV_INLINE void kv_node_queue_write(struct kv_node *node, struct kv_op *op)
     uint64_t elements;
 
     if (kv_node_is_renewal(op)) {
-        kv_node_move(node, op, KV_OP_RENEWAL);
+        kv_node_queue_renewal(node, op);
         return;
     }
     elements = kv_machine_estimate(node->machine, op->request, op->bytes.size);

@@ -284,7 +284,7 @@ static void grant(struct kvctl_move *move, int64_t id, int64_t ttl_ms, int64_t r
     kv_reply_free(reply);
 }
 
-/* A renewal takes up to half a second, so they are sent together. */
+/* The renewals are sent together: older servers take up to half a second for each. */
 static void send_renewals(struct etcd *etcd)
 {
     Kv__Request request = KV__REQUEST__INIT;

@@ -14,7 +14,7 @@
 
 enum {
     GRACE_MIN_MS = 100, /* between TERM and KILL; the lease may end within: then tokens protect */
-    RENEWED_MS = 2000,  /* for an answer after a pause: the cluster takes half a second */
+    RENEWED_MS = 2000,  /* for an answer after a pause: older servers take half a second */
 };
 
 /* ---------------------------------------------------------------- ctrl-Z while it is acquired */

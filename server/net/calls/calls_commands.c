@@ -185,8 +185,8 @@ static uint64_t deadline_ns(const struct kv_rpc *rpc, uint64_t now_ns)
     return rpc->deadline_ns < latest_ns ? rpc->deadline_ns : latest_ns;
 }
 
-/* change: 1 or -1. A renewal waits up to half a second for the log. So the renewals of a client
- * with many leases must not take the places of its other commands. */
+/* change: 1 or -1. The renewals of a client with many leases arrive in bursts. They
+ * must not take the places of its other commands. */
 static void count_command(struct kv_calls *calls, const struct kv_net_request *request, int change)
 {
     if (!request->is_subscription) {

@@ -211,76 +211,97 @@ static void expiry_goes_on_after_a_leader_has_died(void **state)
     end_cluster(cluster);
 }
 
-/* 40 a second, through a follower: the lease lives on, and at most two entries a second renew it.
- */
+/* 20,000 a second, through a follower: the lease lives on, and about 40 entries renew it. */
 static void keepalives_are_gathered(void **state)
 {
+    enum { N = 20000, PER_MS = 20 };
+    static struct cluster_request *sent[N];
     struct cluster *cluster = new_cluster(4);
     unsigned follower = follower_of(cluster);
-    struct cluster_request *sent[400];
     uint64_t index;
 
     (void)state;
     expect(cluster, follower, call_lease_grant(&arena, 7, 1000), KV__CODE__OK);
     expect(cluster, follower, call_put_lease(&arena, "key", "v", 7), KV__CODE__OK);
     index = last_index(cluster, follower);
-    for (unsigned i = 0; i < 400; i++) {
+    for (unsigned i = 0; i < N; i++) {
         sent[i] = cluster_submit(cluster, follower, call_lease_keep_alive(&arena, 7, 1));
-        cluster_run_ms(cluster, 25);
-        kv_arena_reset(&arena);
+        if (i % PER_MS == PER_MS - 1) {
+            cluster_run_ms(cluster, 1);
+            kv_arena_reset(&arena);
+        }
     }
-    for (unsigned i = 0; i < 400; i++) {
+    for (unsigned i = 0; i < N; i++) {
         assert_int_equal(cluster_await(cluster, sent[i], 1000), KV__CODE__OK);
         assert_int_equal(sent[i]->reply->lease_keep_alive->leases[0]->ttl_ms, 1000);
-        assert_true(sent[i]->done_ms - sent[i]->sent_ms <=
-                    KV_RENEWAL_MS + KV_HEARTBEAT_TIMEOUT_MS + 10);
+        assert_in_range(sent[i]->done_ms - sent[i]->sent_ms, 0, 30);
         cluster_request_free(sent[i]);
     }
-    /* Ten seconds, with an entry for the time between two of them at most. */
-    assert_in_range(last_index(cluster, follower) - index, 18, 42);
+    assert_in_range(last_index(cluster, follower) - index, 35, 50);
     assert_false(no_key_is_left(cluster, NULL));
     assert_true(cluster_run_until(cluster, no_key_is_left, NULL, 1200));
     expect(cluster, follower, call_lease_keep_alive(&arena, 7, 1), KV__CODE__NOT_FOUND);
     end_cluster(cluster);
 }
 
-static void the_first_renewal_goes_at_once(void **state)
+/* A program holds 80 locks of a second, and renews them one after the other. */
+static void serial_renewals_are_as_fast_as_puts(void **state)
 {
+    enum { N = 80, ROUNDS = 3 };
     struct cluster *cluster = new_cluster(5);
-    unsigned leader = cluster_leader(cluster);
-    /* What goes to idle followers may wait for the next heartbeat. */
-    const uint64_t late_ms = KV_HEARTBEAT_TIMEOUT_MS + 10;
-    uint64_t before_ms;
 
     (void)state;
-    expect(cluster, leader, call_lease_grant(&arena, 7, 60000), KV__CODE__OK);
-    cluster_run_ms(cluster, KV_RENEWAL_MS);
-    before_ms = cluster_now_ms(cluster);
-    expect(cluster, leader, call_lease_keep_alive(&arena, 7, 1), KV__CODE__OK);
-    assert_in_range(cluster_now_ms(cluster) - before_ms, 0, late_ms);
-    expect(cluster, leader, call_lease_keep_alive(&arena, 7, 1), KV__CODE__OK);
-    assert_in_range(
-        cluster_now_ms(cluster) - before_ms, KV_RENEWAL_MS - 5, KV_RENEWAL_MS + late_ms);
+    for (int64_t id = 1; id <= N; id++) {
+        expect(cluster, 1, call_lease_grant(&arena, id, 1000), KV__CODE__OK);
+    }
+    for (unsigned node = 1; node <= ROUNDS; node++) {
+        const uint64_t began_ms = cluster_now_ms(cluster);
+        uint64_t puts_ms;
+
+        for (int64_t id = 1; id <= N; id++) {
+            expect(cluster, node, call_put_lease(&arena, "key", "v", id), KV__CODE__OK);
+        }
+        puts_ms = cluster_now_ms(cluster) - began_ms;
+        for (int64_t id = 1; id <= N; id++) {
+            expect(cluster, node, call_lease_keep_alive(&arena, id, 1), KV__CODE__OK);
+        }
+        assert_in_range(cluster_now_ms(cluster) - began_ms - puts_ms, 0, puts_ms * 5 / 4);
+    }
     end_cluster(cluster);
 }
 
-/* A renewal was logged a moment ago, so the next one waits; the lease ends before: it goes first
- * into the entry that would have ended it. */
+/* Renews lease 8 by several requests, just before the first lease ends. So the next renewal
+ * waits beyond that deadline. */
+static void crowd_before_deadline(struct cluster *cluster, unsigned leader)
+{
+    enum { CROWD = 3, BEFORE_MS = 6 };
+    const struct kv_node *node = cluster_node(cluster, leader);
+    const int64_t due_ms = kv_machine_next_lease_due_ms(node->machine);
+    struct cluster_request *sent[CROWD];
+
+    cluster_run_ms(cluster, (uint64_t)(due_ms - BEFORE_MS - kv_node_cluster_time_ms(node)));
+    for (unsigned i = 0; i < CROWD; i++) {
+        sent[i] = cluster_submit(cluster, leader, call_lease_keep_alive(&arena, 8, 1));
+    }
+    for (unsigned i = 0; i < CROWD; i++) {
+        assert_int_equal(cluster_await(cluster, sent[i], 1000), KV__CODE__OK);
+        cluster_request_free(sent[i]);
+    }
+    cluster_run_ms(cluster, (uint64_t)(due_ms - 1 - kv_node_cluster_time_ms(node)));
+    assert_true(kv_node_cluster_time_ms(node) < due_ms && due_ms < node->renewals.latest_ms);
+}
+
+/* The renewal goes first into the entry that would have ended its lease. */
 static void a_renewal_that_waits_saves_its_lease(void **state)
 {
     struct cluster *cluster = new_cluster(6);
     unsigned leader = cluster_leader(cluster);
-    struct cluster_request *sent;
 
     (void)state;
     expect(cluster, leader, call_lease_grant(&arena, 8, 60000), KV__CODE__OK);
     expect(cluster, leader, call_lease_grant(&arena, 7, 1000), KV__CODE__OK);
-    cluster_run_ms(cluster, 900);
-    expect(cluster, leader, call_lease_keep_alive(&arena, 8, 1), KV__CODE__OK);
-    sent = cluster_submit(cluster, leader, call_lease_keep_alive(&arena, 7, 1));
-    assert_int_equal(cluster_await(cluster, sent, 1000), KV__CODE__OK);
-    assert_true(sent->done_ms - sent->sent_ms < 150);
-    cluster_request_free(sent);
+    crowd_before_deadline(cluster, leader);
+    expect(cluster, leader, call_lease_keep_alive(&arena, 7, 1), KV__CODE__OK);
     cluster_run_ms(cluster, 900);
     expect(cluster, leader, call_lease_info(&arena, 7, false), KV__CODE__OK);
     end_cluster(cluster);
@@ -335,8 +356,7 @@ static void renewals_beyond_one_entry_save_their_leases(void **state)
     expect(cluster, leader, call_lease_grant(&arena, 8, 60000), KV__CODE__OK);
     expect(cluster, leader, call_lease_grant(&arena, 7, 1000), KV__CODE__OK);
     expect(cluster, leader, call_put_lease(&arena, "key", "v", 7), KV__CODE__OK);
-    cluster_run_ms(cluster, 800);
-    expect(cluster, leader, call_lease_keep_alive(&arena, 8, 1), KV__CODE__OK);
+    crowd_before_deadline(cluster, leader);
     for (unsigned i = 0; i < N; i++) {
         /* Ids of nine bytes; there are no such leases. */
         fillers[i] =
@@ -462,7 +482,7 @@ int main(void)
         cmocka_unit_test(a_slow_disk_makes_no_backlog),
         cmocka_unit_test(expiry_goes_on_after_a_leader_has_died),
         cmocka_unit_test(keepalives_are_gathered),
-        cmocka_unit_test(the_first_renewal_goes_at_once),
+        cmocka_unit_test(serial_renewals_are_as_fast_as_puts),
         cmocka_unit_test(a_renewal_that_waits_saves_its_lease),
         cmocka_unit_test(a_padded_keepalive_holds_nobody_up),
         cmocka_unit_test(renewals_beyond_one_entry_save_their_leases),
