@@ -20,12 +20,6 @@ static uint64_t load(const _Atomic uint64_t *number)
     return atomic_load_explicit(number, memory_order_relaxed);
 }
 
-/* Returns a - b, or 0. */
-static uint64_t less(uint64_t a, uint64_t b)
-{
-    return a > b ? a - b : 0;
-}
-
 static uint64_t command_reserve(void)
 {
     return KV_BUDGET_COMMAND_BYTES +
@@ -46,10 +40,11 @@ uint64_t kv_budget_limit(void)
 void kv_budget_note_resident(uint64_t bytes)
 {
     const uint64_t others =
-        less(bytes, kv_budget_client_bytes()) + load(&charged[KV_BUDGET_SOCKETS]);
+        kv_less_u64(bytes, kv_budget_client_bytes()) + load(&charged[KV_BUDGET_SOCKETS]);
     const uint64_t most = kv_budget_bound(KV_BUDGET_CLIENT_BYTES_MAX, KV_BUDGET_CLIENT_SHARE);
     /* The last quarter is for what clients get beyond their share before they are closed. */
-    uint64_t share = limit == 0 ? UINT64_MAX : less(limit, command_reserve() + others) / 4 * 3;
+    uint64_t share =
+        limit == 0 ? UINT64_MAX : kv_less_u64(limit, command_reserve() + others) / 4 * 3;
 
     share = share < most ? share : most;
     share = share > KV_BUDGET_CLIENT_BYTES_MIN ? share : KV_BUDGET_CLIENT_BYTES_MIN;
@@ -65,17 +60,41 @@ uint64_t kv_budget_resident(void)
 uint64_t kv_budget_free(void)
 {
     return limit == 0 ? UINT64_MAX
-                      : less(limit, load(&resident) + load(&charged[KV_BUDGET_SOCKETS]));
+                      : kv_less_u64(limit, load(&resident) + load(&charged[KV_BUDGET_SOCKETS]));
 }
 
-bool kv_budget_is_tight(void)
-{
-    return kv_budget_free() < command_reserve();
-}
+/* One scale measures the node's memory, and the clients' share of it. */
+enum gauge { NODE, CLIENTS };
+enum level { SHORT, TIGHT, CRITICAL, EXHAUSTED };
 
-bool kv_budget_is_low(void)
+/* In eighths: of the reserve for a command, below which the free memory is; and of their share,
+ * above which the clients are. */
+static const unsigned eighths[][2] = {
+    [SHORT] = {24, 4}, [TIGHT] = {8, 8}, [CRITICAL] = {4, 9}, [EXHAUSTED] = {0, 11}};
+
+static const struct {
+    enum gauge gauge;
+    enum level level;
+} remedies[] = {
+    [KV_MAKE_ROOM] = {NODE, SHORT},
+    [KV_FREE_SPARES] = {NODE, TIGHT},
+    [KV_WORK_SERIALLY] = {NODE, TIGHT},
+    [KV_END_VIEWS] = {NODE, TIGHT},
+    [KV_CLOSE_UNSENT] = {NODE, TIGHT},
+    [KV_END_LONG_READS] = {NODE, CRITICAL},
+    [KV_SLOW_CLIENTS] = {CLIENTS, SHORT},
+    [KV_SHED_CLIENTS] = {CLIENTS, TIGHT},
+    [KV_STOP_FLOODS] = {CLIENTS, CRITICAL},
+    [KV_STOP_GROWTH] = {CLIENTS, EXHAUSTED},
+};
+
+bool kv_budget_calls_for(enum kv_remedy remedy)
 {
-    return kv_budget_free() < 3 * command_reserve();
+    const enum gauge gauge = remedies[remedy].gauge;
+    const unsigned n = eighths[remedies[remedy].level][gauge];
+
+    return gauge == NODE ? kv_budget_free() < command_reserve() * n / 8
+                         : kv_budget_client_bytes() > load(&client_share) * n / 8;
 }
 
 bool kv_budget_is_idle(void)
@@ -99,11 +118,6 @@ bool kv_budget_take_spares_wanted(void)
            atomic_exchange_explicit(&spares_wanted, false, memory_order_relaxed);
 }
 
-bool kv_budget_is_critical(void)
-{
-    return kv_budget_free() < command_reserve() / 2;
-}
-
 bool kv_budget_fits_write(uint64_t bytes)
 {
     return bytes * KV_REQUEST_COPIES <= kv_budget_free();
@@ -120,14 +134,14 @@ uint64_t kv_budget_read_room(uint64_t write_bytes)
     const uint64_t kept = write_bytes > command_reserve() ? write_bytes : command_reserve();
 
     /* The last quarter is for the packed reply, and for other clients. */
-    return less(kv_budget_free(), kept) / 4 * 3;
+    return kv_less_u64(kv_budget_free(), kept) / 4 * 3;
 }
 
 uint64_t kv_budget_store_share(void)
 {
     const uint64_t usual = KV_BUDGET_BESIDE_BYTES + limit / KV_BUDGET_BESIDE_SHARE;
     const uint64_t small = kv_max_u64(SMALL_BESIDE_BYTES, limit / 16 * SMALL_BESIDE_SIXTEENTHS);
-    const uint64_t share = less(limit, kv_min_u64(usual, small));
+    const uint64_t share = kv_less_u64(limit, kv_min_u64(usual, small));
 
     if (limit == 0) {
         return UINT64_MAX;
@@ -153,8 +167,8 @@ uint8_t *kv_budget_reserve(struct kv_buf *backlog, size_t size)
     uint8_t *place;
 
     if (backlog->size + size > before && before >= KV_NET_LARGE_BYTES &&
-        kv_budget_pressure() >=
-            (before < kv_budget_few_bytes() / 2 ? KV_BUDGET_EXHAUSTED : KV_BUDGET_EXCEEDED)) {
+        kv_budget_calls_for(before < kv_budget_few_bytes() / 2 ? KV_STOP_GROWTH
+                                                               : KV_SHED_CLIENTS)) {
         return NULL;
     }
     place = kv_buf_reserve(backlog, size);
@@ -171,7 +185,7 @@ void kv_budget_release(struct kv_buf *backlog)
 void kv_budget_clear(struct kv_buf *buf)
 {
     kv_buf_clear(buf);
-    if (buf->capacity > KV_APPEND_BYTES_MAX && kv_budget_is_tight()) {
+    if (buf->capacity > KV_APPEND_BYTES_MAX && kv_budget_calls_for(KV_FREE_SPARES)) {
         kv_buf_deinit(buf);
     }
 }
@@ -196,19 +210,6 @@ uint64_t kv_budget_client_share(void)
     return load(&client_share);
 }
 
-enum kv_budget_pressure kv_budget_pressure(void)
-{
-    const uint64_t bytes = kv_budget_client_bytes(), share = load(&client_share);
-
-    if (bytes <= share) {
-        return bytes <= share / 2 ? KV_BUDGET_AMPLE : KV_BUDGET_SHORT;
-    }
-    if (bytes <= share / 8 * 9) {
-        return KV_BUDGET_EXCEEDED;
-    }
-    return bytes <= share / 8 * 11 ? KV_BUDGET_FLOODED : KV_BUDGET_EXHAUSTED;
-}
-
 uint64_t kv_budget_few_bytes(void)
 {
     return load(&client_share) / KV_BUDGET_FEW_SHARE;
@@ -216,9 +217,9 @@ uint64_t kv_budget_few_bytes(void)
 
 uint64_t kv_budget_room(void)
 {
-    const uint64_t left = less(load(&client_share), kv_budget_client_bytes());
-    const uint64_t few = kv_budget_pressure() < KV_BUDGET_EXHAUSTED ? kv_budget_few_bytes()
-                                                                    : KV_CONNECTION_SPARED_BYTES;
+    const uint64_t left = kv_less_u64(load(&client_share), kv_budget_client_bytes());
+    const uint64_t few =
+        !kv_budget_calls_for(KV_STOP_GROWTH) ? kv_budget_few_bytes() : KV_CONNECTION_SPARED_BYTES;
 
     return left > few ? left : few;
 }

@@ -24,13 +24,18 @@ enum kv_budget_part {
     KV_BUDGET_PARTS
 };
 
-/* How much of their share the clients hold. */
-enum kv_budget_pressure {
-    KV_BUDGET_AMPLE,
-    KV_BUDGET_SHORT,     /* over half: connections that hold much are slowed */
-    KV_BUDGET_EXCEEDED,  /* more than all: those that hold most are closed at the end of the turn */
-    KV_BUDGET_FLOODED,   /* an eighth more: one with a full socket cannot grow without a close */
-    KV_BUDGET_EXHAUSTED, /* a quarter more than that: nor can any other that holds much */
+/* What a node does under pressure. The table in budget.c has the level at which each begins. */
+enum kv_remedy {
+    KV_MAKE_ROOM,     /* a snapshot does not rest, and a long read takes the spare replies */
+    KV_FREE_SPARES,   /* memory that is kept only for speed is freed */
+    KV_WORK_SERIALLY, /* one large entry is in flight at a time, and one long read runs */
+    KV_END_VIEWS,     /* no view waits for a slow client, and no state for a loading one */
+    KV_CLOSE_UNSENT,  /* sockets beyond their share are closed */
+    KV_END_LONG_READS,
+    KV_SLOW_CLIENTS, /* connections that hold much are not read, and get large answers in pieces */
+    KV_SHED_CLIENTS, /* those that hold most are closed at the end of the turn */
+    KV_STOP_FLOODS, /* what backpressure cannot slow may not grow: full sockets, forwarded writes */
+    KV_STOP_GROWTH, /* nor may anything else that is large */
 };
 
 /* Where the memory is. The parts add up to about the resident memory and the sockets. */
@@ -51,12 +56,8 @@ void kv_budget_note_resident(uint64_t bytes);
 uint64_t kv_budget_resident(void);
 /* Returns what the resident memory and the sockets leave of the limit; UINT64_MAX without one. */
 uint64_t kv_budget_free(void);
-/* Tells whether less is free than the next committed command may need. */
-bool kv_budget_is_tight(void);
-/* Tells whether less than three times that is free. */
-bool kv_budget_is_low(void);
-/* Tells whether less than half of what that command may need is free. */
-bool kv_budget_is_critical(void);
+/* Tells whether the pressure has reached the level of this remedy. */
+bool kv_budget_calls_for(enum kv_remedy remedy);
 /* Tells whether enough is free for the copies of a write on its way through the log. */
 bool kv_budget_fits_write(uint64_t bytes);
 /* Tells whether the node can hold the answer of a write, also beyond the share of the clients. */
@@ -92,7 +93,6 @@ uint64_t kv_budget_charged(enum kv_budget_part part);
 /* Returns the sum of the clients' parts. */
 uint64_t kv_budget_client_bytes(void);
 uint64_t kv_budget_client_share(void);
-enum kv_budget_pressure kv_budget_pressure(void);
 /* Tells whether one client may hold so many bytes: they are few, or no more than is left of the
  * share. So clients that hold much cannot keep the others from holding a little, unless the share
  * is exhausted. */

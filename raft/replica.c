@@ -1,7 +1,6 @@
 #include "raft/replica.h"
 
 #include "common/assert.h"
-#include "common/budget.h"
 #include "common/format.h"
 #include "common/reached.h"
 #include "raft/members/joining.h"
@@ -217,6 +216,15 @@ static void inflight(const struct kv_replica *r, unsigned *ret_entries, uint64_t
     }
 }
 
+uint64_t kv_replica_inflight_bytes(const struct kv_replica *r)
+{
+    unsigned entries;
+    uint64_t bytes;
+
+    inflight(r, &entries, &bytes);
+    return bytes;
+}
+
 bool kv_replica_log_takes(const struct kv_replica *r)
 {
     return !kv_wal_is_full(r->wal) && r->n_pending + KV_APPEND_ENTRIES_MAX < KV_PENDING_WRITES_MAX;
@@ -232,10 +240,6 @@ bool kv_replica_can_propose(const struct kv_replica *r, size_t size)
         return false;
     }
     inflight(r, &entries, &bytes);
-    /* The log and the queue of each peer have a copy of what is in flight. */
-    if (bytes > 0 && bytes + size > KV_APPEND_BYTES_MAX && kv_budget_is_tight()) {
-        return false;
-    }
     return kv_guard_18_may_propose(entries, bytes, size) && kv_replica_log_takes(r);
 }
 
@@ -618,6 +622,7 @@ static void fill_snapshot_status(const struct kv_snapshots *s, struct kv_replica
         ret_status->snapshot_bytes = s->kept[0].descriptor.size_bytes;
     }
     ret_status->snapshots_taken = s->n_taken;
+    ret_status->snapshot_holds = s->take.holds_applying;
     ret_status->snapshots_installed = s->n_installed;
     ret_status->snapshot_under_way = s->take.under_way;
     if (s->fetch.state != KV_FETCH_NONE) {

@@ -125,6 +125,8 @@ int kv_replica_propose(struct kv_replica *replica,
                        size_t size,
                        uint64_t *ret_index,
                        uint64_t *ret_term) KV_MUST_CHECK;
+/* Returns the bytes of the entries that are not committed. */
+uint64_t kv_replica_inflight_bytes(const struct kv_replica *replica);
 /* Would kv_replica_propose of so many bytes be taken now? */
 bool kv_replica_can_propose(const struct kv_replica *replica, size_t size);
 
@@ -184,6 +186,8 @@ int kv_replica_read_log(struct kv_replica *replica,
                         uint64_t after_index,
                         uint64_t after_term,
                         struct kv_wal_read *read) KV_MUST_CHECK;
+/* Lets an own snapshot that is being written rest no more. */
+void kv_replica_hurry_snapshot(struct kv_replica *replica);
 /* Ends an own snapshot that is being written, to be tried again later. False: none has ended.
  * may_hold: after several in a row, applying pauses instead, until this one is written. */
 bool kv_replica_give_up_snapshot(struct kv_replica *replica, bool may_hold);
@@ -246,6 +250,7 @@ struct kv_replica_status {
     uint64_t snapshots_taken;
     uint64_t snapshots_installed;
     bool snapshot_under_way;     /* an own one */
+    bool snapshot_holds;         /* nothing is applied until it ends */
     uint64_t fetch_index;        /* of the one that is being fetched, 0: none */
     uint64_t fetch_bytes;        /* of it that are here */
     uint64_t fetch_size_bytes;   /* of all of it */

@@ -194,6 +194,11 @@ int kv_replica_take_snapshot(struct kv_replica *r)
     return 0;
 }
 
+void kv_replica_hurry_snapshot(struct kv_replica *r)
+{
+    r->snapshots.take.rests_until_ms = 0;
+}
+
 /* Without a snapshot the log fills the disk, and no member can catch up. */
 enum { GIVE_UPS_MAX = 4 };
 

@@ -59,11 +59,13 @@ static uint64_t uncounted_bytes(const struct kv_node *node)
 
 static bool must_trim_full(const struct kv_memory *memory, uint64_t other, uint64_t now_ms)
 {
-    const uint64_t interval_ms = kv_budget_is_tight() ? TIGHT_TRIM_INTERVAL_MS : TRIM_INTERVAL_MS;
+    const uint64_t interval_ms =
+        kv_budget_calls_for(KV_FREE_SPARES) ? TIGHT_TRIM_INTERVAL_MS : TRIM_INTERVAL_MS;
 
     return kv_budget_limit() != 0 && now_ms - memory->trimmed_ms >= interval_ms &&
            kv_budget_resident() > kv_budget_limit() / 2 &&
-           (other - memory->other_bytes > kv_budget_limit() / TRIM_SHARE || kv_budget_is_tight());
+           (other - memory->other_bytes > kv_budget_limit() / TRIM_SHARE ||
+            kv_budget_calls_for(KV_FREE_SPARES));
 }
 
 /* Judges by CPU time, which also shows the work after a load: snapshots, packing and freeing.

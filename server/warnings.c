@@ -20,6 +20,7 @@ enum kind {
     STORE_FULL,
     STORE_NEARLY_FULL,
     LIMIT_ABOVE_MEMORY,
+    WRITES_DELAYED,
     PIPELINED_ASK,
     STREAMS_FILL_STORE,
     TABLE_WITHOUT_BACKUP,
@@ -34,6 +35,7 @@ static const char *const names[KV_WARNING_KINDS] = {
     [STORE_FULL] = "store-full",
     [STORE_NEARLY_FULL] = "store-nearly-full",
     [LIMIT_ABOVE_MEMORY] = "data-limit-above-memory",
+    [WRITES_DELAYED] = "writes-delayed",
     [PIPELINED_ASK] = "ask-in-pipeline",
     [STREAMS_FILL_STORE] = "streams-fill-store",
     [TABLE_WITHOUT_BACKUP] = "table-without-backup",
@@ -51,6 +53,8 @@ enum {
     FULL_ROOM_PERCENT = 10,
     /* Hosts of one size differ by a few percent, and the first leader's memory sets the limit. */
     MEMORY_TOLERANCE_PERCENT = 10,
+    /* A delay of writes lasts if it takes over half of such a period. */
+    DELAY_PERIOD_MS = 4000,
     ASK_WARNING_MS = 10 * 60 * 1000, /* after the last such command */
     STREAMS_END_PERCENT = 75,        /* of the room */
     BACKUP_AGE_HOURS = 25,           /* as for the alert KvdNoBackup */
@@ -147,6 +151,26 @@ static void look_at_memory(const struct kv_warnings *warnings,
             limit == 0 ? "0 (no limit)" : kv_format_size(limit, size),
             (uint64_t)(warnings->memory_bytes / KV_MIB),
             kv_format_size(fitting, fitting_size));
+    }
+}
+
+static void look_at_delays(struct kv_warnings *warnings,
+                           const struct kv_node_status *status,
+                           struct kv_warning_list *found)
+{
+    const uint64_t period_ms = status->uptime_ms - warnings->period_began_ms;
+
+    for (size_t i = 0; i < KV_FLOW_N_REASONS; i++) {
+        struct kv_warning_delay *delay = &warnings->delays[i];
+
+        if (period_ms >= DELAY_PERIOD_MS) {
+            delay->lasts = (status->delayed_ns[i] - delay->before_ns) / 1000000 > period_ms / 2;
+            delay->before_ns = status->delayed_ns[i];
+            warnings->period_began_ms = status->uptime_ms;
+        }
+        if (delay->lasts && kv_flow_words[i].warning) {
+            add(found, WRITES_DELAYED, "writes are delayed, because %s", kv_flow_words[i].warning);
+        }
     }
 }
 
@@ -306,6 +330,7 @@ look(struct kv_warnings *warnings, const struct kv_node *node, const struct kv_n
     }
     look_at_store(&warnings->current, &status->settings, kept_bytes - evictable_bytes, &found);
     look_at_memory(warnings, status, &found);
+    look_at_delays(warnings, status, &found);
     if (status->shard.number > KV_HOME_SHARD) {
         look_at_asks(node, &found);
     }

@@ -6,9 +6,9 @@
 #include "server/node/node.h"
 #include "server/security.h"
 
-/* Three of each TLS keeper, six of the options, three of the data, three of tables, and one to
- * spare. */
-enum { KV_WARNINGS_MAX = 19 };
+/* Three of each TLS keeper, six of the options, three of the data, three of tables, seven of
+ * delays, and one to spare. */
+enum { KV_WARNINGS_MAX = 26 };
 
 /* The text identifies a warning, so it has no figure that changes while the trouble lasts. */
 struct kv_warning {
@@ -28,6 +28,11 @@ struct kv_warnings {
     uint64_t memory_bytes;          /* of this process; 0: not known */
     uint64_t fitting_bytes;         /* the data limit that fits this memory */
     uint64_t due_ms;                /* of the next look, by the node's uptime */
+    uint64_t period_began_ms;       /* in which delays are compared, likewise */
+    struct kv_warning_delay {
+        uint64_t before_ns; /* the reason's counter then */
+        bool lasts;
+    } delays[KV_FLOW_N_REASONS];
     struct kv_warning_list current;
     char *texts[KV_WARNINGS_MAX]; /* of the newest status */
 };

@@ -292,8 +292,7 @@ static bool begin_parts(struct kv_redis_call *exec)
 
 static bool lacks_memory(const struct rest *rest)
 {
-    return rest->answer_bytes > KV_CONNECTION_SHORT_BYTES &&
-           kv_budget_pressure() >= KV_BUDGET_EXCEEDED;
+    return rest->answer_bytes > KV_CONNECTION_SHORT_BYTES && kv_budget_calls_for(KV_SHED_CLIENTS);
 }
 
 /* Translates commands until none is left or the time is over. KV_BUSY, KV_TOO_LARGE. */

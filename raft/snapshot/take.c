@@ -97,7 +97,8 @@ static bool gives_way(const struct kv_snapshots *s)
     const struct kv_snapshot_take *take = &s->take;
 
     return kv_snapshots_give_way(s) && take->n_given_up == 0 && !take->is_cancelled &&
-           !kv_budget_is_low() && s->log_bytes < take->log_bytes + KV_SNAPSHOT_REST_LOG_BYTES &&
+           !kv_budget_calls_for(KV_MAKE_ROOM) &&
+           s->log_bytes < take->log_bytes + KV_SNAPSHOT_REST_LOG_BYTES &&
            !is_long_replay(s, 4 * (s->replay_ns - kv_min_u64(take->replay_ns, s->replay_ns))) &&
            s->options.ops->now_ms(s->options.arg) < take->rests_until_ms;
 }

@@ -474,19 +474,15 @@ uint64_t kv_config_members_here(const struct kv_config *config)
     return n > 0 && config->memory_limit_bytes == KV_CONFIG_AUTO ? n : 1;
 }
 
-static uint64_t less(uint64_t a, uint64_t b)
-{
-    return a > b ? a - b : 0;
-}
-
 uint64_t kv_config_data_limit(const struct kv_config *config, uint64_t memory_bytes)
 {
     enum { SMALL_BESIDE_BYTES = 224 * KV_MIB };
     const uint64_t memory = memory_bytes / kv_config_members_here(config);
     const uint64_t usual = memory / 100 * 70 / KV_MIB * KV_MIB;
     /* Below 1 GiB the node's buffers shrink with its memory. */
-    const uint64_t small = kv_min_u64(less(memory, SMALL_BESIDE_BYTES), memory / 16 * 9);
-    const uint64_t limit = kv_max_u64(less(usual, KV_DATA_BYTES_BESIDE), small / KV_MIB * KV_MIB);
+    const uint64_t small = kv_min_u64(kv_less_u64(memory, SMALL_BESIDE_BYTES), memory / 16 * 9);
+    const uint64_t limit =
+        kv_max_u64(kv_less_u64(usual, KV_DATA_BYTES_BESIDE), small / KV_MIB * KV_MIB);
 
     if (config->max_data_bytes != KV_CONFIG_AUTO) {
         return config->max_data_bytes;

@@ -86,11 +86,11 @@ static bool fits_memory(const struct kv_conn *conn,
     /* A list of short names takes fifty times its size once it is decoded. */
     if (decoded->bytes.size > SMALL_REQUEST_BYTES &&
         batch->arena.used_bytes > batch->charged_bytes + KV_NET_LARGE_BYTES &&
-        kv_budget_pressure() >= KV_BUDGET_EXHAUSTED) {
+        kv_budget_calls_for(KV_STOP_GROWTH)) {
         return false;
     }
     return conn->n_requests - conn->n_subscriptions < KV_OVERLOAD_SHARE_MIN ||
-           kv_budget_pressure() < KV_BUDGET_EXCEEDED ||
+           !kv_budget_calls_for(KV_SHED_CLIENTS) ||
            (decoded->cls != KV_COMMAND_STREAM && !kv_command_waits(decoded->request));
 }
 

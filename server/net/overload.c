@@ -139,6 +139,7 @@ static void end_window(struct kv_net_thread *thread, uint64_t window_ms)
     overload->began_ns = thread->now_ns;
     overload->least_backlog = overload->backlog;
     overload->n_answered = 0;
+    atomic_store_explicit(&overload->refuses, overload->has_refused, memory_order_relaxed);
     overload->has_refused = false;
 }
 

@@ -32,8 +32,9 @@ struct kv_thread_overload {
     size_t n_active;         /* connections that have a part of it */
     atomic_size_t published; /* the same at the end of the last turn, for the other threads */
     bool is_overloaded;
-    size_t limit; /* of the backlog, while the thread is overloaded ... */
-    size_t share; /* ... and what each connection may still have then */
+    atomic_bool refuses; /* it did in the last window; for the core */
+    size_t limit;        /* of the backlog, while the thread is overloaded ... */
+    size_t share;        /* ... and what each connection may still have then */
     /* Of the current window. */
     uint64_t began_ns;
     size_t least_backlog;

@@ -72,13 +72,12 @@ bool kv_relief_holds_requests(const struct kv_conn *conn)
     const size_t unread = kv_conn_unread_bytes(conn);
 
     /* Thousands of connections below the bound in bytes would fill a small node. */
-    if (conn->memory.n_requests >= KV_OVERLOAD_SHARE_MIN &&
-        kv_budget_pressure() >= KV_BUDGET_EXCEEDED) {
+    if (conn->memory.n_requests >= KV_OVERLOAD_SHARE_MIN && kv_budget_calls_for(KV_SHED_CLIENTS)) {
         return true;
     }
     return (conn->memory.request_bytes > KV_CONNECTION_SHORT_BYTES ||
             (unread > KV_CONNECTION_SHORT_BYTES && unread > kv_budget_few_bytes())) &&
-           kv_budget_pressure() >= KV_BUDGET_SHORT;
+           kv_budget_calls_for(KV_SLOW_CLIENTS);
 }
 
 /* Thousands of requests that grow together would fill the share before the first is whole. So each
@@ -179,8 +178,7 @@ bool kv_relief_holds_bytes(struct kv_conn *conn)
         memory->large_since_ms = 0;
     }
     conn->memory.is_slowed = partial_bytes(conn) > KV_CONNECTION_KEEP_BYTES &&
-                             memory->large_reader != conn &&
-                             kv_budget_pressure() >= KV_BUDGET_SHORT;
+                             memory->large_reader != conn && kv_budget_calls_for(KV_SLOW_CLIENTS);
     if (conn->memory.is_slowed) {
         memory->has_slowed = true;
         kv_net_thread_tick_fast(conn->thread);
@@ -236,8 +234,7 @@ static void resume_slowed(struct kv_net_thread *thread, int64_t room_bytes)
 
 static bool forbids_growth(const struct kv_conn *conn)
 {
-    return kv_budget_pressure() >=
-           (conn->write_under_way ? KV_BUDGET_FLOODED : KV_BUDGET_EXHAUSTED);
+    return kv_budget_calls_for(conn->write_under_way ? KV_STOP_FLOODS : KV_STOP_GROWTH);
 }
 
 bool kv_relief_is_flooding(const struct kv_conn *conn)
@@ -376,7 +373,7 @@ void kv_relief_backlog_grew(struct kv_conn *conn)
     struct kv_conn *fullest = NULL;
 
     if (!forbids_growth(conn) ||
-        (holds_less_than_mean(thread) && kv_budget_pressure() < KV_BUDGET_EXHAUSTED)) {
+        (holds_less_than_mean(thread) && !kv_budget_calls_for(KV_STOP_GROWTH))) {
         return;
     }
     if (thread->memory.n_searches++ < KV_RELIEF_CLOSES_MAX) {
@@ -418,13 +415,13 @@ void kv_relief_turn(struct kv_net_thread *thread)
 {
     const uint64_t socket_bytes = kv_sockets_turn(thread);
 
-    if (socket_bytes > 0 && kv_budget_is_tight()) {
+    if (socket_bytes > 0 && kv_budget_calls_for(KV_CLOSE_UNSENT)) {
         close_unsent(thread, (int64_t)socket_bytes);
     }
     give_places(thread);
     thread->memory.n_searches = 0;
     /* The http port has only small buffers. */
-    if (kv_budget_pressure() < KV_BUDGET_EXCEEDED || thread->server->options.logins_of ||
+    if (!kv_budget_calls_for(KV_SHED_CLIENTS) || thread->server->options.logins_of ||
         holds_less_than_mean(thread)) {
         return;
     }
@@ -434,7 +431,7 @@ void kv_relief_turn(struct kv_net_thread *thread)
 
 void kv_relief_tick(struct kv_net_thread *thread)
 {
-    const bool is_short = kv_budget_pressure() >= KV_BUDGET_SHORT;
+    const bool is_short = kv_budget_calls_for(KV_SLOW_CLIENTS);
     const int64_t replies_over =
         (int64_t)kv_budget_charged(KV_BUDGET_REPLIES) - (int64_t)kv_net_read_replies_max();
     const int64_t all_over =

@@ -483,7 +483,7 @@ enum kv_reply_room kv_server_reply_room(void *arg, struct kv_op *op)
 static void send_answers(struct kv_server *server)
 {
     /* A thread that sleeps may be the one whose clients hold most. */
-    const bool wakes_all = !server->is_single && kv_budget_pressure() >= KV_BUDGET_EXCEEDED;
+    const bool wakes_all = !server->is_single && kv_budget_calls_for(KV_SHED_CLIENTS);
     /* Converting a large answer takes long, so it gets the next turn. */
     const bool delivers = server->is_single && server->turn_largest_bytes <= KV_NET_TURN_BYTES;
 
@@ -491,6 +491,9 @@ static void send_answers(struct kv_server *server)
     for (unsigned i = 0; i < server->n_threads; i++) {
         struct kv_net_thread *thread = &server->threads[i];
 
+        if (atomic_load_explicit(&thread->overload.refuses, memory_order_relaxed)) {
+            kv_node_note_overload(server->node);
+        }
         /* When the ring is full the answers gather for the next turn: each belongs to an admitted
          * request. */
         if (thread->filling && thread->running &&

@@ -266,7 +266,7 @@ int kv_node_open(const struct kv_node_options *options,
     node->options = *options;
     node->env = *env;
     node->timer_ms = UINT64_MAX;
-    node->clock_wake_ms = UINT64_MAX;
+    node->clock.wake_ms = UINT64_MAX;
     node->sweep_ms = UINT64_MAX;
     node->repeat_ms = UINT64_MAX;
     node->shard_trial.is_by_command = true;
@@ -437,11 +437,11 @@ static void arm_timer(struct kv_node *node)
     if (kv_node_backups_wake_ms(node) < deadline) {
         deadline = kv_node_backups_wake_ms(node);
     }
-    if (node->led_term != 0 && node->clock_wake_ms < deadline) {
-        deadline = node->clock_wake_ms;
+    if (node->led_term != 0 && node->clock.wake_ms < deadline) {
+        deadline = node->clock.wake_ms;
     }
-    if (node->paced_until_ms != 0 && node->paced_until_ms < deadline) {
-        deadline = node->paced_until_ms;
+    if (node->flow.wake_ms != 0 && node->flow.wake_ms < deadline) {
+        deadline = node->flow.wake_ms;
     }
     if (node->packing.wake_ms != 0 && node->packing.wake_ms < deadline) {
         deadline = node->packing.wake_ms;
@@ -455,15 +455,11 @@ static void arm_timer(struct kv_node *node)
     }
 }
 
-/* Memory that nobody can see any more is freed in small pieces, in idle turns, too; and a snapshot
- * that holds too much of it is given up. */
+/* Memory that nobody can see any more is freed in small pieces, in idle turns, too. */
 static void tend_machine(struct kv_node *node)
 {
     if (node->n_ops == 0 && !kv_node_is_paused(node) && kv_machine_reclaim(node->machine)) {
         node->again = true;
-    }
-    if (node->n_views > 0) {
-        kv_node_bound_snapshot(node);
     }
 }
 
@@ -513,7 +509,7 @@ static void lead(struct kv_node *node)
     }
     kv_node_version_turn(node);
     kv_node_members_turn(node);
-    if (kv_node_waits_turn(node) && !kv_node_withholds_writes(node)) {
+    if (kv_node_waits_turn(node) && kv_flow_opens(node)) {
         kv_node_epoch_turn(node);
         kv_node_propose(node);
     }
@@ -529,7 +525,8 @@ bool kv_node_is_serving(const struct kv_node *node)
     const struct kv_replica_status *status = &node->replica_status;
     /* A new cluster gets its settings with its first version. A leader that knows only version 1
      * never proposes one. */
-    const bool awaits_version = !kv_machine_has_version(node->machine) && node->known_by_all > 1;
+    const bool awaits_version =
+        !kv_machine_has_version(node->machine) && node->versions.known_by_all > 1;
 
     /* A follower without room learns of no new entries; one that fetches a snapshot, or is about
      * to, lacks so many that they are not in its log. What was missed before the start may be few
@@ -559,7 +556,7 @@ void kv_node_turn(struct kv_node *node)
     }
     kv_node_begin_turn(node);
     node->again = false;
-    node->paced_until_ms = 0;
+    node->flow.wake_ms = 0;
     kv_replica_status(node->replica, &node->replica_status);
     if (!kv_node_memory_turn(node)) {
         return;
@@ -606,6 +603,7 @@ void kv_node_turn(struct kv_node *node)
     trim_reply_buffer(node);
     kv_node_spent(node, "reclaim");
     kv_replica_status(node->replica, &node->replica_status);
+    kv_flow_turn(node);
     note_caught_up(node);
     node->again = node->again || kv_node_waits_are_held(node);
     check_stopped(node);
@@ -784,6 +782,7 @@ void kv_node_status_get(struct kv_node *node, struct kv_node_status *ret_status)
     ret_status->watch_events = node->watches.events;
     ret_status->turn_ns_max = node->turn_ns_max;
     ret_status->turns = node->turns;
+    memcpy(ret_status->delayed_ns, node->flow.delayed_ns, sizeof ret_status->delayed_ns);
     ret_status->uptime_ms = (kv_node_now_ns(node) - node->started_ns) / 1000000;
     ret_status->settings = *kv_machine_settings_of(node->machine);
     /* What is not active yet is refused by a gate, which says why. */

@@ -20,6 +20,7 @@
 #include "raft/member_status.h"
 #include "raft/wal/wal.h"
 #include "server/machine/machine.h"
+#include "server/node/flow/reason.h"
 #include "server/node/subscriptions/push.h"
 
 #include <stdatomic.h>
@@ -389,7 +390,7 @@ struct kv_node_turns {
 };
 
 /* The warnings of one kind that are in force (server/warnings.h). */
-enum { KV_WARNING_KINDS = 10 };
+enum { KV_WARNING_KINDS = 11 };
 struct kv_warning_count {
     const char *kind; /* static */
     unsigned count;
@@ -470,6 +471,7 @@ struct kv_node_status {
     uint64_t turn_cpu_ns_max, long_cpu_turns; /* set by the owner of the loop */
     struct kv_warning_count warnings[KV_WARNING_KINDS]; /* likewise */
     struct kv_node_turns turns;
+    uint64_t delayed_ns[KV_FLOW_N_REASONS]; /* in which writes were delayed or refused */
     struct kv_shard_status shard;
     uint64_t uptime_ms;
     struct kv_machine_settings settings;
@@ -479,5 +481,7 @@ struct kv_node_status {
 };
 void kv_node_status_get(struct kv_node *node, struct kv_node_status *ret_status);
 void kv_node_forget_longest_turn(struct kv_node *node);
+/* Notes that a network thread refuses requests in this turn, because too many wait. */
+void kv_node_note_overload(struct kv_node *node);
 
 #endif

@@ -377,10 +377,11 @@ bool kv_node_apply(
         kv_node_drop_proposal(node, &proposal);
         node->proposals_first = (node->proposals_first + 1) % KV_PROPOSALS_MAX;
         node->n_proposals--;
-        kv_node_pace_applied(node, &proposal);
+        node->flow.pace.commit_took_ms = kv_node_now_ns(node) / 1000000 - proposal.proposed_ms;
         /* The next of its kind may go. */
         node->again = node->again || (proposal.is_large && node->lists[KV_OP_LARGE].first) ||
-                      (proposal.renews && node->lists[KV_OP_RENEWAL].first);
+                      (proposal.renews && node->lists[KV_OP_RENEWAL].first) ||
+                      (node->flow.wake_ms != 0 && node->n_proposals == KV_UNPACED_ENTRIES - 1);
     }
     if (is_compared_at(node, index) && !node->dead) {
         kv_node_note_hash(node, index, true);

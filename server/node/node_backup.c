@@ -273,7 +273,8 @@ static void serve(struct kv_node *node, struct kv_op *op)
     struct kv_node_backup *backup = op->backup;
     const bool has_no_file = backup->without_history || node->replica_status.is_data_gone;
 
-    if (backup->pass.view && !node->replica_status.is_data_gone && kv_node_pins_too_much(node)) {
+    if (backup->pass.view && !node->replica_status.is_data_gone &&
+        kv_flow_views(node).exceed_limit) {
         kv_node_fail(node,
                      op,
                      KV_BUSY,

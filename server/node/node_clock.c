@@ -20,13 +20,13 @@ enum {
 
 int64_t kv_node_cluster_time_ms(const struct kv_node *node)
 {
-    return node->time_base_ms + (int64_t)((kv_node_now_ns(node) - node->time_base_ns) / 1000000);
+    return node->clock.base_ms + (int64_t)((kv_node_now_ns(node) - node->clock.base_ns) / 1000000);
 }
 
 static void rebase(struct kv_node *node)
 {
-    node->time_base_ms = kv_machine_cluster_time_ms(node->machine);
-    node->time_base_ns = kv_node_now_ns(node);
+    node->clock.base_ms = kv_machine_cluster_time_ms(node->machine);
+    node->clock.base_ns = kv_node_now_ns(node);
 }
 
 int64_t kv_node_read_time_ms(void *arg)
@@ -47,10 +47,10 @@ void kv_node_clock_leads(struct kv_node *node)
     if (term != 0 && term != node->led_term) {
         rebase(node);
         node->led_index = node->replica_status.last_index;
-        node->time_proposed_ms = node->time_base_ms;
-        node->expiring_wanted = 1;
-        node->expiring_took_ns = 0;
-        node->epoch_due_ms = 0;
+        node->clock.proposed_ms = node->clock.base_ms;
+        node->clock.expiring_wanted = 1;
+        node->clock.expiring_took_ns = 0;
+        node->clock.epoch_due_ms = 0;
         kv_node_renewals_lead(node);
     }
     node->led_term = term;
@@ -73,17 +73,18 @@ void kv_node_clock_applied(struct kv_node *node, uint64_t began_ns)
      * node. */
     if (node->led_term != 0 && has_left_some(node)) {
         node->again = true;
-        node->expiring_wanted = node->expiring_wanted < KV_EXPIRING_ENTRIES_MAX
-                                    ? node->expiring_wanted + 1
-                                    : KV_EXPIRING_ENTRIES_MAX;
+        node->clock.expiring_wanted = node->clock.expiring_wanted < KV_EXPIRING_ENTRIES_MAX
+                                          ? node->clock.expiring_wanted + 1
+                                          : KV_EXPIRING_ENTRIES_MAX;
         if (node->applying.slot == 0) {
             const uint64_t took_ns = kv_node_now_ns(node) - began_ns;
 
-            node->expiring_took_ns = took_ns < EXPIRY_TOOK_MAX_NS ? took_ns : EXPIRY_TOOK_MAX_NS;
+            node->clock.expiring_took_ns =
+                took_ns < EXPIRY_TOOK_MAX_NS ? took_ns : EXPIRY_TOOK_MAX_NS;
         }
     } else {
-        node->expiring_wanted = 1;
-        node->expiring_took_ns = 0;
+        node->clock.expiring_wanted = 1;
+        node->clock.expiring_took_ns = 0;
     }
 }
 
@@ -101,9 +102,9 @@ static unsigned count_expiring(const struct kv_node *node)
 /* When the next entry must be there, in cluster time. */
 static int64_t next_entry_ms(const struct kv_node *node, int64_t due_ms)
 {
-    int64_t next_ms = node->time_proposed_ms + KV_TIME_LOG_MS;
+    int64_t next_ms = node->clock.proposed_ms + KV_TIME_LOG_MS;
 
-    if (due_ms > node->time_proposed_ms) {
+    if (due_ms > node->clock.proposed_ms) {
         return due_ms < next_ms ? due_ms : next_ms;
     }
     if (node->n_proposals == 0) {
@@ -112,7 +113,7 @@ static int64_t next_entry_ms(const struct kv_node *node, int64_t due_ms)
     /* An entry with that time is under way, or has left some. Those with commands end few, so that
      * their clients wait little; then some without are due. */
     return kv_machine_cluster_time_ms(node->machine) >= due_ms &&
-                   count_expiring(node) < node->expiring_wanted
+                   count_expiring(node) < node->clock.expiring_wanted
                ? due_ms
                : next_ms;
 }
@@ -122,10 +123,11 @@ static int64_t paced_ms(const struct kv_node *node, int64_t at_ms)
 {
     int64_t free_ms;
 
-    if (node->expiring_free_ns <= kv_node_now_ns(node)) {
+    if (node->clock.expiring_free_ns <= kv_node_now_ns(node)) {
         return at_ms;
     }
-    free_ms = node->time_base_ms + (int64_t)((node->expiring_free_ns - node->time_base_ns) / MS_NS);
+    free_ms = node->clock.base_ms +
+              (int64_t)((node->clock.expiring_free_ns - node->clock.base_ns) / MS_NS);
     return at_ms > free_ms ? at_ms : free_ms + 1;
 }
 
@@ -135,18 +137,18 @@ static void note_expiring(struct kv_node *node)
 {
     const uint64_t now_ns = kv_node_now_ns(node);
     const uint64_t least_ns = MS_NS / KV_EXPIRING_ENTRIES_PER_MS;
-    const uint64_t cost_ns = node->expiring_took_ns * 100 / EXPIRY_PERCENT;
+    const uint64_t cost_ns = node->clock.expiring_took_ns * 100 / EXPIRY_PERCENT;
 
-    if (node->expiring_free_ns + MS_NS < now_ns) {
-        node->expiring_free_ns = now_ns - MS_NS;
+    if (node->clock.expiring_free_ns + MS_NS < now_ns) {
+        node->clock.expiring_free_ns = now_ns - MS_NS;
     }
-    node->expiring_free_ns += cost_ns > least_ns ? cost_ns : least_ns;
+    node->clock.expiring_free_ns += cost_ns > least_ns ? cost_ns : least_ns;
 }
 
 /* The monotonic time, in ms, at which the cluster time is reached. */
 static uint64_t wake_ms(const struct kv_node *node, int64_t at_ms)
 {
-    return (node->time_base_ns + (uint64_t)(at_ms - node->time_base_ms) * 1000000 + 999999) /
+    return (node->clock.base_ns + (uint64_t)(at_ms - node->clock.base_ms) * 1000000 + 999999) /
            1000000;
 }
 
@@ -156,8 +158,8 @@ static void wake_for_renewals(struct kv_node *node, int64_t now_ms)
     const int64_t due_ms = kv_node_renewals_due_ms(node);
     const int64_t at_ms = due_ms > now_ms ? due_ms : now_ms + RETRY_MS;
 
-    if (due_ms != INT64_MAX && wake_ms(node, at_ms) < node->clock_wake_ms) {
-        node->clock_wake_ms = wake_ms(node, at_ms);
+    if (due_ms != INT64_MAX && wake_ms(node, at_ms) < node->clock.wake_ms) {
+        node->clock.wake_ms = wake_ms(node, at_ms);
     }
 }
 
@@ -168,7 +170,7 @@ void kv_node_clock_turn(struct kv_node *node)
     int64_t at_ms;
 
     KV_ASSERT(node->led_term != 0);
-    node->clock_wake_ms = UINT64_MAX;
+    node->clock.wake_ms = UINT64_MAX;
     wake_for_renewals(node, now_ms);
     if (due_ms == INT64_MAX) {
         return;
@@ -183,8 +185,8 @@ void kv_node_clock_turn(struct kv_node *node)
             at_ms = now_ms + RETRY_MS;
         }
     }
-    if (wake_ms(node, at_ms) < node->clock_wake_ms) {
-        node->clock_wake_ms = wake_ms(node, at_ms);
+    if (wake_ms(node, at_ms) < node->clock.wake_ms) {
+        node->clock.wake_ms = wake_ms(node, at_ms);
     }
 }
 
@@ -194,7 +196,7 @@ void kv_node_epoch_turn(struct kv_node *node)
     const int64_t now_ms = kv_node_cluster_time_ms(node);
     int64_t epoch_ms;
 
-    if (now_ms < node->epoch_due_ms || settings->version < 7 || !node->options.ops->time_ms) {
+    if (now_ms < node->clock.epoch_due_ms || settings->version < 7 || !node->options.ops->time_ms) {
         return;
     }
     epoch_ms = node->options.ops->time_ms(node->options.arg) - now_ms;
@@ -203,6 +205,6 @@ void kv_node_epoch_turn(struct kv_node *node)
     }
     if (epoch_ms < 0 || llabs(epoch_ms - (int64_t)settings->epoch_ms) <= KV_EPOCH_DRIFT_MS ||
         kv_node_propose_setting(node, "epoch", (uint64_t)epoch_ms, false)) {
-        node->epoch_due_ms = now_ms + KV_TIME_LOG_MS;
+        node->clock.epoch_due_ms = now_ms + KV_TIME_LOG_MS;
     }
 }

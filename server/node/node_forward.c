@@ -397,7 +397,7 @@ static void refuse_remote(struct kv_node *node, uint64_t from_id, uint64_t forwa
 static bool fits_memory(size_t size)
 {
     return size <= KV_CONNECTION_SHORT_BYTES ||
-           (kv_budget_fits_write(size) && kv_budget_pressure() < KV_BUDGET_FLOODED);
+           (kv_budget_fits_write(size) && !kv_budget_calls_for(KV_STOP_FLOODS));
 }
 
 _Static_assert(DECODED_FIELDS_MAX > 4 * KV_POP_KEYS_MAX, "a command that waits is decoded");

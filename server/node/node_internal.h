@@ -7,6 +7,7 @@
 #include "common/limits.h"
 #include "raft/replica.h"
 #include "server/machine/coordination/subscribers.h"
+#include "server/node/flow/gate.h"
 #include "server/node/node.h"
 #include "server/node/op_state.h"
 #include "server/node/questions/question.h"
@@ -30,37 +31,6 @@ struct kv_proposal {
     bool is_of_time; /* without commands, but for renewals */
     bool is_large;   /* of those of KV_OP_LARGE */
     bool renews;     /* has renewals of leases */
-};
-
-/* Whether entries wait for prompt clients. A trial is a period that does the opposite. */
-struct kv_gathering {
-    bool pays;
-    unsigned confidence; /* grows with each trial that agrees */
-    unsigned n_periods;  /* with a choice, since the last trial */
-    uint64_t rate;       /* writes a second in the last period */
-
-    /* The current period. */
-    bool is_trial;
-    bool had_choice; /* an entry could have waited */
-    uint64_t began_ns;
-    uint64_t n_writes;
-};
-
-/* What the leader knows to time its next entry. */
-struct kv_entry_pace {
-    /* The newest entry of queued writes. */
-    uint64_t n_entries;
-    uint64_t index;
-    uint64_t proposed_ns;
-    uint64_t n_syncs; /* of the log before it */
-    bool is_syncing;  /* no sync has ended since, and it is not committed */
-    size_t n_awaited; /* its prompt clients that have not returned */
-
-    size_t n_prompt_writes;  /* queued since that entry */
-    uint64_t last_sync_ns;   /* how long is_syncing lasted */
-    uint64_t sync_ns;        /* the moving average of that */
-    uint64_t commit_took_ms; /* from the proposal of the last applied entry */
-    struct kv_gathering gathering;
 };
 
 /* The entry that is being applied, in slices: between two of its requests other work of the node
@@ -182,12 +152,9 @@ struct kv_node_memory {
     bool write_waits;           /* for packing after a long entry */
     uint64_t proposed_room;     /* memory-room or data-room, as this node proposed it last */
     uint64_t again_ms;          /* another one is proposed no earlier, unless that one is applied */
-    uint64_t pin_room_bytes;    /* of the store's share: left free for what a snapshot keeps */
-    uint64_t pin_room_until_ms; /* then it is halved, unless it is needed before */
     int64_t overhead_bytes;     /* of the store beyond what is counted, at the last turn */
     uint64_t unpacked_bytes;    /* by which that has grown under views, which stop packing */
     uint64_t unpacked_until_ms; /* then packing has had its time */
-    uint64_t slowed_until_ns;   /* the leader proposes no writes before */
     int64_t aged_revision;      /* up to it, history is past its age and was looked at */
     bool must_drop_state;       /* for a snapshot, as soon as no view is open */
     bool has_no_state;          /* the machine is a stand-in, until a snapshot is installed */
@@ -209,17 +176,48 @@ struct kv_node_packing {
     uint64_t wake_ms;     /* 0: nothing is due */
 };
 
+/* The cluster time, while this node leads. */
+struct kv_node_clock {
+    int64_t base_ms; /* at base_ns */
+    uint64_t base_ns;
+    int64_t proposed_ms;       /* of our newest entry */
+    unsigned expiring_wanted;  /* entries without commands that may be under way at once */
+    uint64_t expiring_took_ns; /* to apply the last of them, if it has left some */
+    uint64_t expiring_free_ns; /* the next one is not proposed earlier */
+    int64_t epoch_due_ms;      /* of the next look at the Unix time */
+    uint64_t wake_ms;          /* when the next entry may be needed, on the node's clock */
+};
+
+/* The versions of the machine. */
+struct kv_node_versions {
+    uint64_t rise_term;      /* in which we proposed the next one, which is ... */
+    uint32_t rise_version;   /* ... this */
+    uint32_t known_by_all;   /* the newest one that all members know, ... */
+    uint64_t known_since_ns; /* ... and since when */
+    uint64_t due_ns;         /* see kv_node_awaits_version(); 0 until a leader is known */
+};
+
+/* The revisions of this node's snapshots. */
+struct kv_node_saved {
+    int64_t revision;      /* of the newest (0: none), ... */
+    int64_t next_revision; /* ... which is this one ... */
+    uint64_t next_number;  /* ... once so many are taken */
+};
+
+/* The slow turn that was logged last. */
+struct kv_slow_log {
+    uint64_t at_ms;
+    uint64_t took_ns; /* 0: none yet */
+    unsigned n_skipped;
+};
+
 struct kv_node {
     struct kv_node_options options;
     struct kv_env env;
     struct kv_replica *replica;
     struct kv_machine *machine;
-    size_t n_views;               /* of it that are open, the long reads' too */
-    uint64_t pin_bytes;           /* that a snapshot may keep from being freed, ... */
-    uint64_t pin_snapshots_taken; /* ... until one more than so many is taken */
-    int64_t saved_revision;       /* of the newest snapshot (0: none), ... */
-    int64_t saving_revision;      /* ... which is this one ... */
-    uint64_t saving_number;       /* ... once so many are taken */
+    size_t n_views; /* of it that are open, the long reads' too */
+    struct kv_node_saved saved;
     struct kv_node_long_read *long_reads[KV_READS_AT_ONCE]; /* of the read worker, or NULL */
 
     struct kv_dlist kept_views; /* between two long reads */
@@ -239,8 +237,7 @@ struct kv_node {
     struct kv_proposal proposals[KV_PROPOSALS_MAX];
     size_t proposals_first;
     size_t n_proposals;
-    struct kv_entry_pace pace;
-    uint64_t paced_until_ms; /* queued writes wait for their entry; 0: they do not */
+    struct kv_flow flow;
     uint64_t released_index; /* the highest entry that an op has left, applied or not */
     struct kv_applying applying;
     struct kv_apply_mark *mark; /* NULL: none */
@@ -258,23 +255,11 @@ struct kv_node {
     struct kv_node_peer peers[KV_PEERS_MAX];
     size_t n_peers; /* places that were ever taken */
 
-    int64_t time_base_ms; /* cluster time at time_base_ns; while we lead */
-    uint64_t time_base_ns;
-    uint64_t led_term;         /* the term that we lead, or 0 */
-    uint64_t led_index;        /* the end of the log when we began to */
-    uint64_t bootstrap_term;   /* in which the settings of a new cluster were proposed */
-    uint64_t rise_term;        /* in which we proposed the machine's next version, which is ... */
-    uint32_t rise_version;     /* ... this */
-    uint32_t known_by_all;     /* the newest version of the machine that all members know, ... */
-    uint64_t known_since_ns;   /* ... and since when */
-    uint64_t version_due_ns;   /* see kv_node_awaits_version(); 0 until a leader is known */
-    int64_t time_proposed_ms;  /* cluster time of our newest entry */
-    unsigned expiring_wanted;  /* entries without commands that may be under way at once */
-    uint64_t expiring_took_ns; /* to apply the last of them, if it has left some */
-    uint64_t expiring_free_ns; /* the next one is not proposed earlier */
-    int64_t epoch_due_ms;      /* cluster time of the next look at the Unix time */
-    uint64_t clock_wake_ms;    /* when the next one may be needed */
-
+    uint64_t led_term;       /* the term that we lead, or 0 */
+    uint64_t led_index;      /* the end of the log when we began to */
+    uint64_t bootstrap_term; /* in which the settings of a new cluster were proposed */
+    struct kv_node_versions versions;
+    struct kv_node_clock clock;
     struct kv_renewals renewals;
     struct kv_leavings leavings;       /* while we lead: what the machine is to be told */
     uint64_t parked_term;              /* of ours, which has begun with parking what waited */
@@ -328,9 +313,7 @@ struct kv_node {
     uint64_t turn_ns_max;
     struct kv_node_turns turns;
     struct kv_busy busy;
-    uint64_t slow_logged_ms; /* when a slow turn was last logged */
-    uint64_t slow_logged_ns; /* how long that turn was; 0: none yet */
-    unsigned slow_not_logged;
+    struct kv_slow_log slow_log;
     struct kv_node_reads reads;
     bool has_caught_up; /* as in struct kv_node_status */
     struct kv_node_shards shards;
@@ -427,7 +410,7 @@ void kv_node_waits_follow(struct kv_node *node);
 /* The leader's. False: nothing else may be proposed yet. */
 bool kv_node_waits_turn(struct kv_node *node);
 /* That was so, and a further turn changes it. */
-bool kv_node_waits_are_held(const struct kv_node *node);
+bool kv_node_waits_are_held(struct kv_node *node);
 
 /* node_repeat.c */
 /* Back to the front of the queue, from wherever it is. */
@@ -474,21 +457,9 @@ void kv_node_renewals_follow(struct kv_node *node);
 /* Cluster time at which those that wait are due; INT64_MAX: none waits. */
 int64_t kv_node_renewals_due_ms(const struct kv_node *node);
 
-/* node_pace.c */
-/* Notes a write of this client, before it is queued. */
-void kv_node_pace_arrived(struct kv_node *node, struct kv_listener *client);
-void kv_node_pace_proposed(struct kv_node *node, const struct kv_proposal *proposal);
-void kv_node_pace_applied(struct kv_node *node, const struct kv_proposal *proposal);
-void kv_node_pace_turn(struct kv_node *node);
-/* Tells whether the queued writes, of so many bytes, wait. Sets paced_until_ms if they do. */
-bool kv_node_is_paced(struct kv_node *node, size_t bytes);
-
 /* node_write.c */
 /* An entry without commands, but for renewals of leases that it would end. False: not now. */
 bool kv_node_propose_time(struct kv_node *node);
-/* False: the log or the window is full, or another is about to lead. What ends that wakes the node.
- */
-bool kv_node_can_propose(const struct kv_node *node, size_t bytes);
 /* Proposes an entry with one request of the node's own; nobody hears its answer. False: not now. */
 bool kv_node_propose_own(struct kv_node *node, const Kv__Request *request);
 /* The same for several requests, in an entry of this version of the machine. */
@@ -514,12 +485,6 @@ void kv_node_data_room_turn(struct kv_node *node);
 void kv_node_history_turn(struct kv_node *node);
 /* As kv_state_ops.is_making_room. */
 bool kv_node_is_making_room(void *arg);
-/* Tells whether views must end, because the node needs the memory that they keep. */
-bool kv_node_must_end_views(const struct kv_node *node);
-/* Leader: delays the next writes by these, while views take the store beyond its share. */
-void kv_node_slow_for_views(struct kv_node *node, uint64_t elements);
-/* Notes that a snapshot was given up when it kept so much, so that the next one has more room. */
-void kv_node_widen_pin_room(struct kv_node *node, uint64_t pinned_bytes);
 /* Ends an op that needs the state, while the node has none. */
 void kv_node_fail_stateless(struct kv_node *node, struct kv_op *op);
 /* Ends a node that has no state and needs one now. Its next start reads the data directory. */
@@ -648,9 +613,6 @@ uint64_t kv_node_state_bytes(void *arg);
 uint64_t kv_node_state_load_ns(void *arg);
 /* On the leader: cuts history that is a large part of the state, while disks need room. */
 void kv_node_room_turn(struct kv_node *node);
-/* Gives up a snapshot that keeps too much memory from being freed. The next one may keep twice as
- * much, so that steady writes do not prevent all snapshots. */
-void kv_node_bound_snapshot(struct kv_node *node);
 void *kv_node_snapshot_open(struct kv_node *node, bool without_history);
 /* Opens the view of a snapshot that the node keeps, unlike a backup. */
 void *kv_node_snapshot_begin(void *arg);
@@ -730,8 +692,6 @@ void kv_node_reader_close(struct kv_node *node,
                           struct kv_view *view,
                           struct kv_machine *machine,
                           struct kv_machine_reader *reader);
-/* Then the views of clients end: a slow one must not make the node give up each snapshot. */
-bool kv_node_pins_too_much(const struct kv_node *node);
 /* Closes the readers that are unwanted, too costly or of another machine. Precedes each open. */
 void kv_node_views_turn(struct kv_node *node);
 void kv_node_views_close(struct kv_node *node);

@@ -21,7 +21,8 @@ bool kv_node_is_renewal(const struct kv_op *op)
 static int64_t hold_time(const struct kv_node *node, int64_t time_ms)
 {
     const int64_t before_ms = kv_machine_next_lease_due_ms(node->machine) - 1;
-    const int64_t held_ms = before_ms > node->time_proposed_ms ? before_ms : node->time_proposed_ms;
+    const int64_t held_ms =
+        before_ms > node->clock.proposed_ms ? before_ms : node->clock.proposed_ms;
 
     KV_REACHED("renewals-beyond-an-entry");
     return held_ms < time_ms && held_ms >= time_ms - KV_RENEWAL_HOLD_MS ? held_ms : time_ms;

@@ -9,17 +9,12 @@
 
 #include <inttypes.h>
 
-static uint64_t less(uint64_t a, uint64_t b)
-{
-    return a > b ? a - b : 0;
-}
-
 void kv_node_warn_of_size(uint64_t bytes, bool *has_warned)
 {
     const uint64_t share = kv_budget_store_share();
 
     /* A full store exceeds its share a little. */
-    if (*has_warned || less(bytes, share) <= less(kv_budget_limit(), share) / 4) {
+    if (*has_warned || kv_less_u64(bytes, share) <= kv_less_u64(kv_budget_limit(), share) / 4) {
         return;
     }
     *has_warned = true;
@@ -33,70 +28,10 @@ void kv_node_warn_of_size(uint64_t bytes, bool *has_warned)
            kv_budget_limit());
 }
 
-/* ---------------------------------------------------------------- room for what views keep */
+/* ---------------------------------------------------------------- what views keep */
 
-/* Longer than the time between two snapshots under such a load. */
-enum { PIN_ROOM_MS = 60000 };
 /* Packing catches up within this time after a view. */
 enum { UNPACKED_MS = 10000 };
-/* A write under a view may copy a leaf. At this pace a snapshot ends before most are copied. */
-enum { SLOWED_ELEMENT_NS = 50000, SLOWED_NS_MAX = 100000000 };
-/* Views may keep this part of the store's target without slowing writes. */
-enum { TARGET_PIN_SHARE = 64 };
-/* Beyond the store's share the next step is to end the views, and to evict for their room. */
-enum { SLOWED_FURTHER = 4 };
-
-/* Views may keep so much beyond the store's share. */
-static uint64_t pin_bytes_spared(void)
-{
-    return kv_budget_bound(KV_PIN_BYTES_MAX, KV_BUDGET_BUFFER_SHARE);
-}
-
-/* Tells whether views take the store beyond its share, less the bytes that a write may need of it.
- */
-static bool views_exceed_share(const struct kv_node *node, uint64_t write_bytes)
-{
-    struct kv_machine_memory memory;
-
-    kv_machine_memory_get(node->machine, &memory);
-    return memory.pinned_bytes + node->memory.unpacked_bytes > pin_bytes_spared() &&
-           less(memory.bytes, pin_bytes_spared()) + write_bytes > kv_budget_store_share();
-}
-
-bool kv_node_must_end_views(const struct kv_node *node)
-{
-    const uint64_t write_bytes = kv_machine_borrower_bytes(node->machine);
-
-    return node->memory.must_drop_state || (kv_budget_is_tight() && views_exceed_share(node, 0)) ||
-           (kv_budget_free() < write_bytes && views_exceed_share(node, write_bytes));
-}
-
-/* Tells whether views take the store beyond the memory that data-limit suggests. */
-static bool views_exceed_target(const struct kv_node *node)
-{
-    const uint64_t target = kv_node_store_target(node);
-    struct kv_machine_memory memory;
-
-    kv_machine_memory_get(node->machine, &memory);
-    return memory.bytes > target &&
-           memory.pinned_bytes + node->memory.unpacked_bytes > target / TARGET_PIN_SHARE;
-}
-
-void kv_node_slow_for_views(struct kv_node *node, uint64_t elements)
-{
-    const uint64_t factor = node->n_views == 0            ? 0
-                            : views_exceed_share(node, 0) ? SLOWED_FURTHER
-                            : views_exceed_target(node)   ? 1
-                                                          : 0;
-
-    if (factor > 0) {
-        const uint64_t now_ns = kv_node_now_ns(node);
-        const uint64_t until_ns = kv_max_u64(node->memory.slowed_until_ns, now_ns) +
-                                  factor * elements * SLOWED_ELEMENT_NS;
-
-        node->memory.slowed_until_ns = kv_min_u64(until_ns, now_ns + factor * SLOWED_NS_MAX);
-    }
-}
 
 /* What is written under a view stays unpacked until that ends. Like pinned memory it passes, so it
  * is no reason to refuse writes or to evict. */
@@ -110,7 +45,7 @@ static void note_unpacked(struct kv_node *node, const struct kv_machine_memory *
     memory->overhead_bytes = overhead;
     if (node->n_views > 0) {
         memory->unpacked_until_ms = kv_node_now_ns(node) / 1000000 + UNPACKED_MS;
-    } else if (memory->unpacked_bytes == 0 || kv_budget_is_tight() ||
+    } else if (memory->unpacked_bytes == 0 || kv_budget_calls_for(KV_FREE_SPARES) ||
                kv_node_now_ns(node) / 1000000 >= memory->unpacked_until_ms) {
         memory->unpacked_bytes = 0;
         return;
@@ -118,43 +53,14 @@ static void note_unpacked(struct kv_node *node, const struct kv_machine_memory *
     memory->unpacked_bytes = unpacked > 0 ? (uint64_t)unpacked : 0;
 }
 
-void kv_node_widen_pin_room(struct kv_node *node, uint64_t pinned_bytes)
-{
-    struct kv_node_memory *memory = &node->memory;
-    const uint64_t most = kv_budget_store_share() / 2;
-    const uint64_t bytes =
-        2 * (pinned_bytes > memory->pin_room_bytes ? pinned_bytes : memory->pin_room_bytes);
-
-    memory->pin_room_bytes = bytes < most ? bytes : most;
-    memory->pin_room_until_ms = kv_node_now_ns(node) / 1000000 + PIN_ROOM_MS;
-}
-
-static void narrow_pin_room_if_unused(struct kv_node *node, uint64_t pinned_bytes)
-{
-    struct kv_node_memory *memory = &node->memory;
-    const uint64_t half = memory->pin_room_bytes / 2;
-    uint64_t now_ms;
-
-    if (half == 0) {
-        return;
-    }
-    now_ms = kv_node_now_ns(node) / 1000000;
-    if (pinned_bytes > half) {
-        memory->pin_room_until_ms = now_ms + PIN_ROOM_MS;
-    } else if (now_ms >= memory->pin_room_until_ms) {
-        memory->pin_room_bytes = half >= pin_bytes_spared() ? half : 0;
-        memory->pin_room_until_ms = now_ms + PIN_ROOM_MS;
-    }
-}
-
 /* ---------------------------------------------------------------- memory-room and data-room */
 
 static uint64_t memory_room_of(const struct kv_node *node, const struct kv_machine_memory *memory)
 {
-    const uint64_t share = kv_budget_store_share() - node->memory.pin_room_bytes;
-    const uint64_t bytes =
-        less(memory->bytes,
-             memory->pinned_bytes + memory->excess_slack_bytes + node->memory.unpacked_bytes);
+    const uint64_t share = kv_budget_store_share();
+    const uint64_t bytes = kv_less_u64(memory->bytes,
+                                       memory->pinned_bytes + memory->excess_slack_bytes +
+                                           node->memory.unpacked_bytes);
     uint64_t room;
 
     if (kv_budget_limit() == 0) {
@@ -239,11 +145,10 @@ void kv_node_data_room_turn(struct kv_node *node)
                "node",
                "data_room_lowered",
                "bytes=%" PRIu64 " counted_bytes=%" PRIu64 " store_memory_bytes=%" PRIu64
-               " snapshot_room_bytes=%" PRIu64 " reason=\"the memory holds less than data-limit\"",
+               " reason=\"the memory holds less than data-limit\"",
                room,
                memory.counted_bytes,
-               memory.bytes,
-               node->memory.pin_room_bytes);
+               memory.bytes);
     }
 }
 
@@ -305,7 +210,8 @@ static bool lacks_room_to_load(uint64_t store_bytes)
 {
     const uint64_t loading = kv_budget_charged(KV_BUDGET_LOADING);
 
-    return loading > 0 && (kv_budget_is_tight() || store_bytes + loading > kv_budget_store_share());
+    return loading > 0 &&
+           (kv_budget_calls_for(KV_END_VIEWS) || store_bytes + loading > kv_budget_store_share());
 }
 
 bool kv_node_is_making_room(void *arg)
@@ -345,7 +251,7 @@ static void drop_state_if_due(struct kv_node *node, uint64_t bytes)
 /* ---------------------------------------------------------------- room for the next write */
 
 /* A write waits for 5 s, and the next large command takes a part of that. */
-enum { MAKE_ROOM_MS = 3000, MAKE_ROOM_LOGGED_MS = 500 };
+enum { MAKE_ROOM_MS = 3000 };
 
 /* Returns whether another step would free more. */
 static bool make_room(struct kv_machine *machine, const struct kv_machine_memory *memory)
@@ -370,20 +276,11 @@ bool kv_node_makes_room(struct kv_node *node)
     kv_machine_memory_get(node->machine, &memory);
     own->write_waits_since_ms = now_ms - waited_ms;
     own->write_waits =
-        less(memory.bytes + write_bytes, KV_ALLOWANCE_BYTES_MIN) > kv_budget_store_share() &&
+        kv_less_u64(memory.bytes + write_bytes, KV_ALLOWANCE_BYTES_MIN) > kv_budget_store_share() &&
         waited_ms < MAKE_ROOM_MS && make_room(node->machine, &memory);
     if (own->write_waits) {
         kv_node_spent(node, "reclaim");
         return true;
-    }
-    if (waited_ms >= MAKE_ROOM_LOGGED_MS) {
-        KV_LOG(WARN,
-               "node",
-               "writes_waited_for_memory",
-               "ms=%" PRIu64 " store_memory_bytes=%" PRIu64
-               " advice=\"send large writes in parts, or add memory\"",
-               waited_ms,
-               memory.bytes);
     }
     /* Packing goes on taking memory after small entries have passed. */
     if (now_ms >= own->long_entry_ms + UNPACKED_MS) {
@@ -419,8 +316,7 @@ bool kv_node_memory_turn(struct kv_node *node)
         kv_node_spent(node, "reclaim");
     }
     note_unpacked(node, &memory);
-    kv_node_warn_of_size(less(memory.bytes, memory.pinned_bytes), &node->memory.has_warned);
-    narrow_pin_room_if_unused(node, memory.pinned_bytes);
+    kv_node_warn_of_size(kv_less_u64(memory.bytes, memory.pinned_bytes), &node->memory.has_warned);
     drop_state_if_due(node, memory.bytes);
     return !node->dead;
 }
@@ -434,7 +330,7 @@ void kv_node_memory_report(const struct kv_node *node, struct kv_memory_report *
     uint64_t content, history;
 
     kv_machine_memory_get(node->machine, &store);
-    content = less(store.bytes, store.script_bytes + store.slack_bytes + store.pinned_bytes);
+    content = kv_less_u64(store.bytes, store.script_bytes + store.slack_bytes + store.pinned_bytes);
     history = store.history_bytes;
     /* Packed, both can take less than is counted. They lie in the same slabs. */
     if (content < store.counted_bytes) {
@@ -443,7 +339,7 @@ void kv_node_memory_report(const struct kv_node *node, struct kv_memory_report *
     *ret_report = (struct kv_memory_report){
         kv_budget_limit(),
         kv_budget_resident(),
-        {{"data", less(content, history)},
+        {{"data", kv_less_u64(content, history)},
          {"history", history},
          {"scripts", store.script_bytes},
          {"slack", store.slack_bytes},
@@ -453,6 +349,7 @@ void kv_node_memory_report(const struct kv_node *node, struct kv_memory_report *
          {"connections", kv_budget_charged(KV_BUDGET_CONNECTIONS)},
          {"replies", kv_budget_charged(KV_BUDGET_REPLIES)},
          {"events", kv_budget_charged(KV_BUDGET_EVENTS)},
-         {"other", less(kv_budget_resident(), store.bytes + loading + kv_budget_client_bytes())},
+         {"other",
+          kv_less_u64(kv_budget_resident(), store.bytes + loading + kv_budget_client_bytes())},
          {"sockets", kv_budget_charged(KV_BUDGET_SOCKETS)}}};
 }

@@ -80,7 +80,8 @@ pack_or_free(struct kv_machine *machine, const struct kv_machine_memory *memory,
     if (memory->has_dead && memory->bytes > share / 2 && free_dead(machine, work)) {
         return;
     }
-    if (memory->excess_slack_bytes > 0 && (kv_budget_is_tight() || memory->bytes > share)) {
+    if (memory->excess_slack_bytes > 0 &&
+        (kv_budget_calls_for(KV_FREE_SPARES) || memory->bytes > share)) {
         (void)kv_machine_defragment(machine, work);
     } else {
         (void)kv_machine_pack(machine, work);

@@ -89,7 +89,7 @@ static bool needs_pieces(const struct kv_op *op, const Kv__Reply *reply)
 {
     return reply->result_case == KV__REPLY__RESULT_GET && reply->get->kv &&
            reply->get->kv->value.len > KV_READ_BYTES && op->pieces_ops &&
-           kv_budget_pressure() > KV_BUDGET_AMPLE;
+           kv_budget_calls_for(KV_SLOW_CLIENTS);
 }
 
 /* Several values that take long to pack, or more than the core may read. */

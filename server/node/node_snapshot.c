@@ -157,34 +157,6 @@ struct kv_retired_machine {
     struct kv_retired_machine *next;
 };
 
-void kv_node_bound_snapshot(struct kv_node *node)
-{
-    const uint64_t taken = node->replica_status.snapshots_taken;
-    const uint64_t data_limit = kv_machine_settings_of(node->machine)->data_bytes;
-    struct kv_machine_stats stats;
-    uint64_t most;
-
-    if (node->pin_bytes == 0 || node->pin_snapshots_taken != taken) {
-        node->pin_snapshots_taken = taken;
-        node->pin_bytes =
-            node->options.snapshot_pin_bytes ? node->options.snapshot_pin_bytes : KV_PIN_BYTES_MAX;
-    }
-    kv_machine_stats(node->machine, &stats);
-    if (node->memory.must_drop_state) {
-        (void)kv_replica_give_up_snapshot(node->replica, false);
-    } else if (kv_node_must_end_views(node)) {
-        if (kv_replica_give_up_snapshot(node->replica, true)) {
-            kv_node_widen_pin_room(node, stats.unreclaimed_bytes);
-        }
-    } else if (stats.unreclaimed_bytes > node->pin_bytes &&
-               kv_replica_give_up_snapshot(node->replica, true)) {
-        most = kv_max_u64(KV_PIN_BYTES_MAX,
-                          kv_max_u64(data_limit, stats.used_bytes) / KV_PIN_DATA_SHARE);
-        most = kv_max_u64(most, kv_budget_limit() / KV_PIN_DATA_SHARE);
-        node->pin_bytes = 2 * node->pin_bytes < most ? 2 * node->pin_bytes : most;
-    }
-}
-
 void *kv_node_snapshot_open(struct kv_node *node, bool without_history)
 {
     struct node_view *view = malloc(sizeof *view);
@@ -206,8 +178,8 @@ void *kv_node_snapshot_open(struct kv_node *node, bool without_history)
 
 int64_t kv_node_saved_revision(const struct kv_node *node, uint64_t snapshots_taken)
 {
-    const int64_t revision =
-        snapshots_taken == node->saving_number ? node->saving_revision : node->saved_revision;
+    const int64_t revision = snapshots_taken == node->saved.next_number ? node->saved.next_revision
+                                                                        : node->saved.revision;
 
     return revision > 0 ? revision : KV_REVISION_FIRST;
 }
@@ -218,9 +190,9 @@ void *kv_node_snapshot_begin(void *arg)
     struct kv_replica_status status;
 
     kv_replica_status(node->replica, &status);
-    node->saved_revision = kv_node_saved_revision(node, status.snapshots_taken);
-    node->saving_revision = kv_machine_revision(node->machine);
-    node->saving_number = status.snapshots_taken + 1;
+    node->saved.revision = kv_node_saved_revision(node, status.snapshots_taken);
+    node->saved.next_revision = kv_machine_revision(node->machine);
+    node->saved.next_number = status.snapshots_taken + 1;
     return kv_node_snapshot_open(node, false);
 }
 
@@ -388,7 +360,7 @@ void kv_node_replace_machine(struct kv_node *node, struct kv_machine *machine)
     kv_topic_flush(node);
     kv_subscriptions_restart(node);
     node->machine = machine;
-    node->saving_revision = node->saved_revision = kv_machine_revision(machine);
+    node->saved.next_revision = node->saved.revision = kv_machine_revision(machine);
     node->applying.index = 0;
     kv_machine_on_wake(node->machine, kv_node_woken, node);
     kv_machine_on_unkept_reply(node->machine, kv_node_take_unkept_reply, node);

@@ -53,6 +53,7 @@ static int admit(struct kv_node *node, struct kv_op *op)
         return KV_SHUTTING_DOWN;
     }
     if (!fits_queue(node, op, bytes_max)) {
+        kv_flow_note(&node->flow, KV_FLOW_OVERLOAD);
         kv_node_fail(node,
                      op,
                      KV_BUSY,

@@ -99,8 +99,8 @@ static void note_slow(struct kv_node *node, uint64_t spent_ns)
     row->count++;
     row->longest_ns = spent_ns > row->longest_ns ? spent_ns : row->longest_ns;
     /* A short turn must not hide the one that costs a leader its term. */
-    if (spent_ns < 2 * node->slow_logged_ns && now_ms - node->slow_logged_ms < LOG_INTERVAL_MS) {
-        node->slow_not_logged++;
+    if (spent_ns < 2 * node->slow_log.took_ns && now_ms - node->slow_log.at_ms < LOG_INTERVAL_MS) {
+        node->slow_log.n_skipped++;
         return;
     }
     KV_LOG(WARN,
@@ -110,10 +110,10 @@ static void note_slow(struct kv_node *node, uint64_t spent_ns)
            spent_ns / 1000000,
            node->busy.cause,
            node->busy.longest_ns / 1000000,
-           node->slow_not_logged);
-    node->slow_logged_ms = now_ms;
-    node->slow_logged_ns = spent_ns;
-    node->slow_not_logged = 0;
+           node->slow_log.n_skipped);
+    node->slow_log.at_ms = now_ms;
+    node->slow_log.took_ns = spent_ns;
+    node->slow_log.n_skipped = 0;
 }
 
 void kv_node_end_turn(struct kv_node *node)

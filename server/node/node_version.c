@@ -176,9 +176,9 @@ void kv_node_version_heard(struct kv_node *node)
 {
     const uint32_t version = known_by_all(node, NULL);
 
-    if (version != node->known_by_all) {
-        node->known_by_all = version;
-        node->known_since_ns = kv_node_now_ns(node);
+    if (version != node->versions.known_by_all) {
+        node->versions.known_by_all = version;
+        node->versions.known_since_ns = kv_node_now_ns(node);
     }
 }
 
@@ -186,7 +186,7 @@ static uint64_t wait_ms(const struct kv_node *node)
 {
     const uint64_t wait_ms =
         node->options.upgrade_wait_ms ? node->options.upgrade_wait_ms : KV_UPGRADE_WAIT_MS;
-    const uint64_t passed_ms = (kv_node_now_ns(node) - node->known_since_ns) / 1000000;
+    const uint64_t passed_ms = (kv_node_now_ns(node) - node->versions.known_since_ns) / 1000000;
 
     return passed_ms < wait_ms ? wait_ms - passed_ms : 0;
 }
@@ -295,8 +295,9 @@ static void finish_upgrade(struct kv_node *node, struct kv_op *op)
 static void finish_upgrades(struct kv_node *node)
 {
     const uint32_t version = kv_machine_version(node->machine);
-    const bool may_be_rising = node->replica_status.applied_index < node->led_index ||
-                               (node->rise_term == node->led_term && node->rise_version > version);
+    const bool may_be_rising =
+        node->replica_status.applied_index < node->led_index ||
+        (node->versions.rise_term == node->led_term && node->versions.rise_version > version);
     struct kv_op *op = node->lists[KV_OP_UPGRADE].first;
     char text[KV_LACKS_BYTES];
 
@@ -323,14 +324,15 @@ void kv_node_version_turn(struct kv_node *node)
     const uint32_t version = next_version(node);
 
     finish_upgrades(node);
-    if (version == 0 || (node->rise_term == node->led_term && node->rise_version == version)) {
+    if (version == 0 ||
+        (node->versions.rise_term == node->led_term && node->versions.rise_version == version)) {
         return;
     }
     if (kv_machine_has_version(node->machine) ? kv_node_propose_version(node, version)
                                               : kv_node_propose_first_version(node, version)) {
         KV_REACHED("version-rises");
-        node->rise_term = node->led_term;
-        node->rise_version = version;
+        node->versions.rise_term = node->led_term;
+        node->versions.rise_version = version;
     }
 }
 
@@ -480,8 +482,8 @@ static bool is_active(const struct kv_node *node, const struct kv_op *op)
 bool kv_node_awaits_version(const struct kv_node *node)
 {
     return !kv_machine_has_version(node->machine) &&
-           (node->known_by_all > 1 || node->version_due_ns == 0 ||
-            kv_node_now_ns(node) < node->version_due_ns);
+           (node->versions.known_by_all > 1 || node->versions.due_ns == 0 ||
+            kv_node_now_ns(node) < node->versions.due_ns);
 }
 
 /* Has all been applied that may have made the version active before the op came? op->index is the
@@ -520,8 +522,8 @@ void kv_node_gates_turn(struct kv_node *node)
 {
     struct kv_op *op = node->lists[KV_OP_GATED].first;
 
-    if (node->version_due_ns == 0 && node->replica_status.leader_id != 0) {
-        node->version_due_ns = kv_node_now_ns(node) + KV_FIRST_VERSION_WAIT_MS * UINT64_C(1000000);
+    if (node->versions.due_ns == 0 && node->replica_status.leader_id != 0) {
+        node->versions.due_ns = kv_node_now_ns(node) + KV_FIRST_VERSION_WAIT_MS * UINT64_C(1000000);
     }
     while (op) {
         struct kv_op *next = op->next;

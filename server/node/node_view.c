@@ -67,17 +67,9 @@ void kv_node_reader_close(struct kv_node *node,
     node->n_kept_views++;
 }
 
-bool kv_node_pins_too_much(const struct kv_node *node)
-{
-    struct kv_machine_stats stats;
-
-    kv_machine_stats(node->machine, &stats);
-    return stats.unreclaimed_bytes > node->pin_bytes || kv_node_must_end_views(node);
-}
-
 void kv_node_views_turn(struct kv_node *node)
 {
-    const bool drops_all = node->n_kept_views > 0 && kv_node_pins_too_much(node);
+    const bool drops_all = node->n_kept_views > 0 && kv_flow_views(node).exceed_limit;
 
     KV_DLIST_FOR_EACH_SAFE (view, &node->kept_views, struct kv_view, link) {
         struct kv_machine *machine = view->machine;

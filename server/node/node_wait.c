@@ -215,11 +215,11 @@ bool kv_node_waits_turn(struct kv_node *node)
     return true;
 }
 
-bool kv_node_waits_are_held(const struct kv_node *node)
+bool kv_node_waits_are_held(struct kv_node *node)
 {
     return node->led_term != 0 && node->parked_term != node->led_term &&
            node->replica_status.applied_index >= node->replica_status.last_index &&
-           kv_node_can_propose(node, 0);
+           kv_flow_takes(node, 0);
 }
 
 /* ---------------------------------------------------------------- a client leaves */

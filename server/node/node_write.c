@@ -2,10 +2,8 @@
 #include "common/inline.h"
 #include "common/reached.h"
 #include "proto/entry.h"
-#include "server/machine/commands/requests.h"
 #include "server/node/node_internal.h"
 
-#include <inttypes.h>
 #include <raft.h>
 #include <stdlib.h>
 
@@ -37,6 +35,7 @@ static void choose_batch(struct kv_node *node, enum kv_op_state from, struct bat
 {
     const int64_t now_ms = kv_node_cluster_time_ms(node);
     struct batch batch = {.from = from, .time_ms = now_ms};
+    const uint64_t cost_max = kv_flow_cost_max(kv_flow_views(node));
     size_t renewal_bytes;
     uint64_t elements = 0;
 
@@ -49,7 +48,8 @@ static void choose_batch(struct kv_node *node, enum kv_op_state from, struct bat
 
         elements += op->elements;
         if ((batch.n_queued + batch.n_renewals > 0 && batch.bytes + more > KV_BATCH_BYTES_MAX) ||
-            (batch.n_queued > 0 && elements > KV_BATCH_ELEMENTS_MAX)) {
+            (batch.n_queued > 0 && (elements > KV_BATCH_ELEMENTS_MAX ||
+                                    kv_flow_cost(batch.bytes, batch.elements) > cost_max))) {
             break;
         }
         batch.bytes += more;
@@ -128,27 +128,30 @@ static bool propose_entry(struct kv_node *node,
                           const struct batch *batch,
                           struct kv_proposal *proposal)
 {
+    uint64_t now_ns;
+
     if (kv_replica_propose(node->replica, data, size, &proposal->index, &proposal->term) != 0) {
-        /* no memory: kv_node_can_propose has ruled out the rest */
+        /* no memory: kv_flow_takes has ruled out the rest */
         free(proposal->slots);
         return false;
     }
-    proposal->proposed_ms = kv_node_now_ns(node) / 1000000;
-    kv_node_slow_for_views(node, batch->elements);
+    now_ns = kv_node_now_ns(node);
+    proposal->proposed_ms = now_ns / 1000000;
+    if (node->n_views > 0 && batch->n_queued > 0) {
+        kv_flow_charge(
+            &node->flow, kv_flow_views(node), kv_flow_cost(batch->bytes, batch->elements), now_ns);
+    }
     fill_proposal(node, batch, proposal);
     /* Other entries can follow each other without end, and must not prolong a wait. */
     if (batch->from == KV_OP_QUEUED) {
-        kv_node_pace_proposed(node, proposal);
+        node->flow.pace.index = proposal->index;
+        node->flow.pace.n_syncs = node->replica_status.wal.syncs;
+        kv_flow_pace_proposed(&node->flow.pace, proposal->slots, proposal->n_slots, now_ns);
     }
     node->proposals[(node->proposals_first + node->n_proposals++) % KV_PROPOSALS_MAX] = *proposal;
     node->entries_proposed++;
     node->commands_proposed += proposal->n_slots;
     return true;
-}
-
-bool kv_node_can_propose(const struct kv_node *node, size_t bytes)
-{
-    return node->n_proposals < KV_PROPOSALS_MAX && kv_replica_can_propose(node->replica, bytes);
 }
 
 /* False: no memory. */
@@ -178,7 +181,7 @@ bool kv_node_propose_requests(struct kv_node *node,
     for (size_t i = 0; i < n; i++) {
         bytes += kv__request__get_packed_size(&requests[i]);
     }
-    data = kv_node_can_propose(node, bytes) ? raft_malloc(kv_entry_size_max(bytes, n)) : NULL;
+    data = kv_flow_takes(node, bytes) ? raft_malloc(kv_entry_size_max(bytes, n)) : NULL;
     if (!data) {
         return false;
     }
@@ -211,7 +214,7 @@ static bool propose_batch(struct kv_node *node, const struct batch *batch)
     size_t size;
     uint8_t *data;
 
-    if (!kv_node_can_propose(node, batch->bytes)) {
+    if (!kv_flow_takes(node, batch->bytes)) {
         return false;
     }
     /* Without memory they wait on, until their deadlines. */
@@ -224,7 +227,7 @@ static bool propose_batch(struct kv_node *node, const struct batch *batch)
     if (!propose_entry(node, data, size, batch, &proposal)) {
         return false; /* unreached: see propose_entry */
     }
-    node->time_proposed_ms = batch->time_ms;
+    node->clock.proposed_ms = batch->time_ms;
     if (batch->n_renewals > 0) {
         kv_node_renewals_proposed(node, batch->time_ms, batch->n_renewals);
     }
@@ -248,23 +251,15 @@ bool kv_node_propose_time(struct kv_node *node)
     return true;
 }
 
-/* Only an entry with room for further writes can wait. */
-static bool is_paced(struct kv_node *node, const struct batch *batch)
+static bool is_deferred(struct kv_node *node, const struct batch *batch)
 {
-    return batch->n_renewals == 0 && batch->from == KV_OP_QUEUED &&
-           batch->n_queued == node->lists[KV_OP_QUEUED].count &&
-           kv_node_is_paced(node, batch->bytes);
-}
+    const bool has_room = batch->n_renewals == 0 && batch->from == KV_OP_QUEUED &&
+                          batch->n_queued == node->lists[KV_OP_QUEUED].count;
 
-static bool is_slowed(struct kv_node *node, const struct batch *batch)
-{
-    const uint64_t due_ms = node->memory.slowed_until_ns / 1000000;
-
-    if (node->n_views == 0 || batch->n_renewals > 0 || due_ms <= kv_node_now_ns(node) / 1000000) {
-        return false;
-    }
-    node->paced_until_ms = due_ms;
-    return true;
+    return batch->n_queued > 0 &&
+           kv_flow_defers(
+               node,
+               &(struct kv_flow_batch){batch->bytes, batch->n_queued, has_room, node->n_proposals});
 }
 
 /* False when nothing more can be proposed now. */
@@ -279,8 +274,13 @@ static bool propose_some(struct kv_node *node, enum kv_op_state from)
         return false;
     }
     choose_batch(node, from, &batch);
-    return size_of_batch(&batch) > 0 && !is_slowed(node, &batch) && !is_paced(node, &batch) &&
-           propose_batch(node, &batch);
+    if (is_deferred(node, &batch)) {
+        if (batch.n_renewals == 0) {
+            return false;
+        }
+        choose_batch(node, KV_OP_NONE, &batch); /* renewals do not wait for other writes */
+    }
+    return size_of_batch(&batch) > 0 && propose_batch(node, &batch);
 }
 
 KV_INLINE void kv_node_queue_write(struct kv_node *node, struct kv_op *op)
@@ -304,7 +304,8 @@ KV_INLINE void kv_node_queue_write(struct kv_node *node, struct kv_op *op)
         return;
     }
     if (op->listener) {
-        kv_node_pace_arrived(node, op->listener);
+        kv_flow_pace_arrived(
+            &node->flow.pace, op->listener, op->listener->n_queued == 0 ? kv_node_now_ns(node) : 0);
     }
     kv_node_move(node, op, KV_OP_QUEUED);
 }
@@ -329,54 +330,8 @@ bool kv_node_has_proposed(const struct kv_node *node, enum kv_op_state from)
     return false;
 }
 
-/* Whose disk it is, and what goes on. */
-static void fail_for_room(struct kv_node *node, struct kv_op *op)
-{
-    const struct kv_replica_status *status = &node->replica_status;
-    const char *what = status->can_write ? "reads and deletes go on" : "reads go on";
-
-    if (status->room < KV_ROOM_ENOUGH) {
-        kv_node_fail(node,
-                     op,
-                     KV_NO_SPACE,
-                     "the disk of node %" PRIu64 " (%s) is at its reserve: make room there; %s",
-                     node->options.node_id,
-                     node->env.disk.name,
-                     what);
-    } else {
-        kv_node_fail(
-            node,
-            op,
-            KV_NO_SPACE,
-            "the disks of a majority of the nodes are at their reserve: make room there; %s",
-            what);
-    }
-}
-
-/* Short of disk: what grows is refused before it is proposed, all else goes on while it can. */
-static void refuse_for_room(struct kv_node *node, enum kv_op_state state)
-{
-    struct kv_op *op = node->lists[state].first;
-
-    while (op) {
-        struct kv_op *next = op->next;
-
-        if (!node->replica_status.can_write || op->is_packed || kv_command_grows(op->request)) {
-            KV_REACHED("no-space");
-            fail_for_room(node, op);
-        }
-        op = next;
-    }
-}
-
 void kv_node_propose(struct kv_node *node)
 {
-    kv_node_pace_turn(node);
-    if (!node->replica_status.has_room || !node->replica_status.can_write) {
-        refuse_for_room(node, KV_OP_QUEUED);
-        refuse_for_room(node, KV_OP_RENEWAL);
-        refuse_for_room(node, KV_OP_LARGE);
-    }
     while ((node->lists[KV_OP_QUEUED].first || node->lists[KV_OP_RENEWAL].first) &&
            propose_some(node, KV_OP_QUEUED)) {
     }

@@ -144,6 +144,7 @@ def test_a_full_disk_refuses_growth_and_clears_by_itself(disks):
                 b"-OOM command not allowed when used memory > 'maxmemory'. "
                 b"A disk is full: the disk of node 1")
         assert client.call(status=kv.Status()).status.state == "no-space"
+        wait_until(lambda: node.delayed_s("disk-full"), "the metric names the reason")
         assert client.get(b"key").get.kv.value == b"value"
         assert client.call(delete=kv.Delete(keys=[b"key"])).code == kv.OK
         node.disk.clear()

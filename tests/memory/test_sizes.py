@@ -1,19 +1,23 @@
 """How much memory a node takes for its data, and what the data limit counts of it."""
 
+import itertools
 import os
 import pathlib
 import random
 import re
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 import capped
 import datasets
 import kvcluster
+import troubles
 from ended import SANITIZE
 from kvcluster import HOST, MIB, STEADY_LEADER, WITH_REDIS, kv, wait_until
 from resp import ask, encode
+from slow_cluster import SlowCluster
 
 pytestmark = pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer has its own memory")
 
@@ -108,6 +112,50 @@ def test_a_busy_node_packs_by_its_data_limit(tmp_path):
         assert datasets.send((HOST, node.ports["redis"]), packed) == []
         metrics = node.metrics()
         assert metrics['kvd_memory_bytes{part="data"}'] < 1.4 * metrics["kvd_used_bytes"]
+
+
+def overwrite_beside_snapshots(node, is_done):
+    """Fills a cache of 32 MiB, and goes on at full speed while one snapshot follows the other.
+    Returns the peak of the store's memory, as a multiple of that size."""
+    chance = random.Random(1)
+    with node.redis() as client, ThreadPoolExecutor(1) as pool:
+        assert client.call("CONFIG", "SET", "maxmemory", "32mb", "maxmemory-policy",
+                           "allkeys-lru") == b"+OK\r\n"
+        snapshot, shares = None, []
+        for turn in itertools.count():
+            if is_done(turn - 100):
+                break
+            if turn >= 100 and (not snapshot or snapshot.done()):
+                snapshot = pool.submit(node.call, snapshot_now=kv.SnapshotNow(), deadline_ms=60000)
+            writes = [("MSET", *(chance.randbytes(size) for _ in range(500) for size in (16, 40)))
+                      for _ in range(10)]
+            assert set(ask(client, writes)) == {b"+OK\r\n"}
+            if snapshot:
+                parts = {part.name: part.bytes for part in node.ask_status().memory}
+                shares.append((parts["data"] + parts["pinned"]) / (32 * MIB))
+        assert snapshot.result().code == kv.OK
+    assert node.metrics()["kvd_evictions_total"] > 0
+    return max(shares)
+
+
+def test_a_full_cache_stays_near_its_maxmemory_beside_snapshots(tmp_path):
+    with kvcluster.Cluster(tmp_path, nodes=1, options=[WITH_REDIS]) as cluster:
+        assert overwrite_beside_snapshots(cluster.nodes[1], lambda turn: turn == 40) < 1.65
+
+
+def test_a_slow_snapshot_keeps_no_more_and_says_that_it_delays_writes(tmp_path):
+    with SlowCluster(tmp_path, nodes=1, options=[WITH_REDIS]) as cluster:
+        node = cluster.nodes[1]
+
+        def is_done(turn):
+            if turn == 0:
+                node.volume.set(bytes_per_s=15 * MIB)
+            assert turn < 300, "no warning"
+            return turn > 10 and "snapshot" in troubles.shown(node).get("writes-delayed", "")
+
+        assert overwrite_beside_snapshots(node, is_done) < 1.65
+        assert node.delayed_s("snapshot") > 2
+        wait_until(lambda: "writes-delayed" not in troubles.shown(node), "the warning ends")
 
 
 def test_a_cache_gets_over_half_of_a_node_of_512_mib(tmp_path):

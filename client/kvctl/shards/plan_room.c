@@ -5,11 +5,6 @@
 
 #include <inttypes.h>
 
-static uint64_t less(uint64_t a, uint64_t b)
-{
-    return a - kv_min_u64(a, b);
-}
-
 static uint64_t share(uint64_t whole, uint64_t part, uint64_t all)
 {
     return part >= all ? whole : (uint64_t)((double)whole * (double)part / (double)all);
@@ -37,7 +32,7 @@ static uint64_t lasting_weight_of(const Kv__ShardState *state, uint64_t bytes)
 {
     const uint64_t movable = movable_bytes(state);
 
-    return share(less(weight_of(state, movable), state->space->evictable), bytes, movable);
+    return share(kv_less_u64(weight_of(state, movable), state->space->evictable), bytes, movable);
 }
 
 /* Returns what the shard can take after its sweep, if it evicts all that it may. */
@@ -48,8 +43,8 @@ static uint64_t room_of(const Kv__ShardState *state)
     if (!space || space->limit == 0) {
         return UINT64_MAX;
     }
-    return less(less(space->limit, less(space->held, space->keys)),
-                less(weight_of(state, state->self->bytes), space->evictable));
+    return kv_less_u64(kv_less_u64(space->limit, kv_less_u64(space->held, space->keys)),
+                       kv_less_u64(weight_of(state, state->self->bytes), space->evictable));
 }
 
 bool kvctl_move_fits(const struct kvctl_states *states, const struct kvctl_move *move)

@@ -105,7 +105,7 @@ size_t kv_redis_monitor_format(const struct kv_redis_call *call,
  * Each copy is small, so the node would otherwise close other clients. */
 static bool may_have(const struct kv_redis_host *host, size_t bytes)
 {
-    const uint64_t most = kv_budget_pressure() >= KV_BUDGET_EXCEEDED
+    const uint64_t most = kv_budget_calls_for(KV_SHED_CLIENTS)
                               ? kv_min_u64(KV_REDIS_MONITOR_BYTES_MAX, kv_budget_few_bytes())
                               : KV_REDIS_MONITOR_BYTES_MAX;
 

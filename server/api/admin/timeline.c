@@ -1,20 +1,17 @@
 #include "server/api/admin/timeline.h"
 
 #include "common/assert.h"
+#include "common/math/min_max.h"
 
 /* After the end of a step, until each member has reported on it. */
 enum { SETTLE_MS = 1500 };
 _Static_assert((int)SETTLE_MS <= (int)KV_TIMELINE_STEP_MS, "the ring has two slots to spare");
 
-static uint64_t less(uint64_t a, uint64_t b)
-{
-    return a > b ? a - b : 0;
-}
-
 /* Returns the step, or the oldest one of the ring if that is later. */
 static uint64_t within_ring(const struct kv_timeline *timeline, uint64_t step)
 {
-    const uint64_t oldest = less(timeline->now_ms / KV_TIMELINE_STEP_MS + 1, KV_TIMELINE_SLOTS);
+    const uint64_t oldest =
+        kv_less_u64(timeline->now_ms / KV_TIMELINE_STEP_MS + 1, KV_TIMELINE_SLOTS);
 
     return step > oldest ? step : oldest;
 }
@@ -82,12 +79,12 @@ static uint64_t quantile_us(const struct kv_load *load, float quantile)
 
 void kv_timeline_write(const struct kv_timeline *timeline, struct kv_json_writer *writer)
 {
-    const uint64_t end = less(timeline->now_ms, SETTLE_MS) / KV_TIMELINE_STEP_MS;
+    const uint64_t end = kv_less_u64(timeline->now_ms, SETTLE_MS) / KV_TIMELINE_STEP_MS;
 
     kv_json_put_uint(writer, "step_ms", KV_TIMELINE_STEP_MS);
     kv_json_put_uint(writer, "age_ms", timeline->now_ms - end * KV_TIMELINE_STEP_MS);
     kv_json_begin_array(writer, "steps");
-    for (uint64_t step = less(end, KV_TIMELINE_STEPS); step < end; step++) {
+    for (uint64_t step = kv_less_u64(end, KV_TIMELINE_STEPS); step < end; step++) {
         const struct kv_timeline_slot *slot = &timeline->slots[step % KV_TIMELINE_SLOTS];
         const uint32_t n_reporting =
             (slot->reported_ms + KV_TIMELINE_STEP_MS / 2) / KV_TIMELINE_STEP_MS;

@@ -83,7 +83,7 @@ static void turn(struct kv_net_thread *thread)
         kv_dynamo_turns_resume(service);
     }
     if (service &&
-        (kv_budget_is_tight() ||
+        (kv_budget_calls_for(KV_FREE_SPARES) ||
          (kv_budget_is_idle() && uv_now(thread->loop) - state_of(thread)->used_ms > UNUSED_MS))) {
         kv_dynamo_service_trim(service);
     }

@@ -107,7 +107,7 @@ bool kv_resp_reply_waits(struct resp_conn *resp, const struct kv_pipeline_comman
     struct kv_redis_call *call = command->request.owner;
 
     /* The readers of earlier replies make room, or are closed. */
-    if (kv_budget_pressure() < KV_BUDGET_SHORT || resp->claim.bytes > 0) {
+    if (!kv_budget_calls_for(KV_SLOW_CLIENTS) || resp->claim.bytes > 0) {
         if (try_claim(resp, claims_max(), command->request.id)) {
             call->long_reply = KV_REDIS_LONG_REPLY_CLAIMED;
             return false;

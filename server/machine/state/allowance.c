@@ -9,11 +9,6 @@ enum { SPARE_SHARE = 8 };
 /* Of the data limit: a node whose store is full keeps so much free (common/budget.h). */
 enum { LIMIT_SHARE = 8 };
 
-static uint64_t less(uint64_t a, uint64_t b)
-{
-    return a > b ? a - b : 0;
-}
-
 /* Returns the data limit that the allowance follows. A derived data-room changes with each write,
  * and an engine drops its images whenever its bounds change. */
 static uint64_t steady_limit(const struct kv_machine_settings *settings)
@@ -29,7 +24,7 @@ static uint64_t steady_limit(const struct kv_machine_settings *settings)
 /* Returns how much memory-room exceeds data-limit. */
 static uint64_t surplus(const struct kv_machine_settings *settings)
 {
-    return less(settings->memory_room_bytes, steady_limit(settings));
+    return kv_less_u64(settings->memory_room_bytes, steady_limit(settings));
 }
 
 static uint64_t allowance_up_to(const struct kv_machine_settings *settings, uint64_t most)
@@ -100,9 +95,9 @@ static KV_INLINE uint64_t flood_above(const struct kv_machine *machine, uint64_t
     }
     used = kv_machine_used_bytes(machine) + dropped;
     /* Version 10 allows so much above the limit. */
-    level =
-        limit + kv_min_u64(less(surplus(&machine->settings), machine->store.weight.excess_bytes),
-                           KV_COMMAND_WRITTEN_BYTES_MAX);
+    level = limit +
+            kv_min_u64(kv_less_u64(surplus(&machine->settings), machine->store.weight.excess_bytes),
+                       KV_COMMAND_WRITTEN_BYTES_MAX);
     return used > level + least ? kv_min_u64(used - level, passing) : 0;
 }
 
@@ -122,9 +117,10 @@ static uint64_t full_allowance(const struct kv_machine *machine)
  * while it is unused, long reads need it. */
 static uint64_t lendable(uint64_t room)
 {
-    const uint64_t rising = kv_min_u64(less(room, 48 * KV_MIB) / 3 * 2, room / 8 + 52 * KV_MIB);
+    const uint64_t rising =
+        kv_min_u64(kv_less_u64(room, 48 * KV_MIB) / 3 * 2, room / 8 + 52 * KV_MIB);
 
-    return room - kv_min_u64(rising, less(704 * KV_MIB, room) / 11 * 3);
+    return room - kv_min_u64(rising, kv_less_u64(704 * KV_MIB, room) / 11 * 3);
 }
 
 KV_INLINE uint64_t kv_allowance_loan(const struct kv_machine *machine)
@@ -141,9 +137,9 @@ KV_INLINE uint64_t kv_allowance_loan(const struct kv_machine *machine)
            machine->staged_loan_bytes;
     /* History alone fills the store of a small node. Such a node keeps this much more than the
      * least allowance free for a command (common/budget.c). */
-    reserved = kv_min_u64(room / LIMIT_SHARE, less(KV_COMMAND_WRITTEN_BYTES_MAX, own));
+    reserved = kv_min_u64(room / LIMIT_SHARE, kv_less_u64(KV_COMMAND_WRITTEN_BYTES_MAX, own));
     reserved = kv_min_u64(reserved, kv_store_history_bytes(store));
-    return kv_min_u64(less(room + reserved, used), KV_ALLOWANCE_BORROWING_BYTES_MAX - own);
+    return kv_min_u64(kv_less_u64(room + reserved, used), KV_ALLOWANCE_BORROWING_BYTES_MAX - own);
 }
 
 void kv_allowance_start(struct kv_machine *machine, bool is_write)
@@ -173,9 +169,9 @@ void kv_allowance_lend_free_room(struct kv_machine *machine)
 {
     struct kv_held *held = &machine->store.held;
     const uint64_t free_bytes =
-        less(kv_settings_data_limit(&machine->settings),
-             kv_machine_weighed_bytes(machine) + kv_store_oldest_bytes(&machine->store) +
-                 machine->store.dropped_bytes);
+        kv_less_u64(kv_settings_data_limit(&machine->settings),
+                    kv_machine_weighed_bytes(machine) + kv_store_oldest_bytes(&machine->store) +
+                        machine->store.dropped_bytes);
     const uint64_t most = kv_min_u64(kv_allowance_bytes(&machine->settings) + free_bytes,
                                      KV_ALLOWANCE_BORROWING_BYTES_MAX);
 

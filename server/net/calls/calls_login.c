@@ -219,7 +219,7 @@ void kv_rpc_verify(struct kv_rpc *rpc)
 
 bool kv_calls_awaits_signature(const struct kv_calls *calls)
 {
-    return calls->n_claims > 0 && kv_budget_pressure() == KV_BUDGET_AMPLE;
+    return calls->n_claims > 0 && !kv_budget_calls_for(KV_SLOW_CLIENTS);
 }
 
 size_t kv_rpc_message_bytes_max(const struct kv_rpc *rpc)

@@ -37,6 +37,17 @@ static void write_warnings(struct kv_metrics *page, const struct kv_node_status 
 
         kv_metrics_add(page, "%s{kind=\"%s\"} %u\n", page->name, each->kind, each->count);
     }
+    kv_metrics_begin(page,
+                     "kvd_writes_delayed_seconds_total",
+                     "counter",
+                     "Time in which writes were delayed or refused, by reason.");
+    for (size_t i = 0; i < KV_FLOW_N_REASONS; i++) {
+        kv_metrics_add(page,
+                       "%s{reason=\"%s\"} %.6f\n",
+                       page->name,
+                       kv_flow_words[i].label,
+                       (double)status->delayed_ns[i] / 1e9);
+    }
 }
 
 static void add_memory(struct kv_metrics *page, const struct kv_node_status *status)

@@ -92,7 +92,7 @@ static bool has_room(const struct kv_conn *conn)
 
     return unread <= KV_NET_WRITE_BYTES ||
            (kv_answer_order_count(&kv_pipeline_of(conn)->order) > 1 &&
-            unread < KV_CONNECTION_OUT_BYTES_MAX && kv_budget_pressure() == KV_BUDGET_AMPLE);
+            unread < KV_CONNECTION_OUT_BYTES_MAX && !kv_budget_calls_for(KV_SLOW_CLIENTS));
 }
 
 void kv_pipeline_fill(struct kv_conn *conn)

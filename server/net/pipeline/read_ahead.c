@@ -71,7 +71,7 @@ static bool has_room(const struct kv_conn_ahead *ahead)
 {
     return ahead->bytes == 0 || open_chunk(ahead) ||
            (ahead->bytes < kv_budget_client_share() / SHARE &&
-            kv_budget_pressure() < KV_BUDGET_SHORT);
+            !kv_budget_calls_for(KV_SLOW_CLIENTS));
 }
 
 static bool is_stalled(const struct kv_conn *conn, uint64_t now_ms, unsigned ms)

@@ -212,7 +212,7 @@ static void set_slow(struct kv_node_long_read *read, bool is_slow)
     read->is_slow = is_slow;
     read->granted_bytes = is_slow ? free_read_bytes(read->node) : 0;
     kv_machine_reader_grant(read->reader, read->granted_bytes);
-    if (is_slow && kv_budget_is_low()) {
+    if (is_slow && kv_budget_calls_for(KV_MAKE_ROOM)) {
         kv_budget_want_spares();
     }
 }
@@ -220,7 +220,7 @@ static void set_slow(struct kv_node_long_read *read, bool is_slow)
 static bool begins_again(const struct kv_node *node, const struct kv_node_long_read *read)
 {
     if (read->is_abandoned) {
-        return !read->is_refused && !kv_budget_is_critical();
+        return !read->is_refused && !kv_budget_calls_for(KV_END_LONG_READS);
     }
     return read->has_trimmed && free_read_bytes(node) >= read->granted_bytes + GAINED_BYTES_MIN;
 }
@@ -283,8 +283,9 @@ static void finish(struct kv_node *node, struct kv_node_long_read *read)
 /* Decides, between two slices, whether the read is to reach its result. */
 static bool may_go_on(struct kv_node *node, struct kv_node_long_read *read)
 {
-    if (read->is_abandoned || !read->op || is_unwanted(read->op) || kv_budget_is_critical() ||
-        kv_node_must_end_views(node) || needs_grant(read)) {
+    if (read->is_abandoned || !read->op || is_unwanted(read->op) ||
+        kv_budget_calls_for(KV_END_LONG_READS) || kv_flow_views(node).exceed_memory ||
+        needs_grant(read)) {
         return false;
     }
     if (++read->n_slices < KV_READ_SLICES_MAX) {
@@ -312,11 +313,12 @@ enum strain {
 
 static enum strain strain_of(const struct kv_node *node)
 {
-    if (node->stopping || kv_budget_is_critical() || kv_node_pins_too_much(node)) {
+    if (node->stopping || kv_budget_calls_for(KV_END_LONG_READS) ||
+        kv_flow_views(node).exceed_limit) {
         return UNBEARABLE;
     }
-    return kv_node_now_ns(node) < node->memory.slowed_until_ns || kv_budget_is_tight() ||
-                   kv_budget_pressure() > KV_BUDGET_AMPLE
+    return kv_node_now_ns(node) < node->flow.slowed_until_ns || kv_budget_calls_for(KV_END_VIEWS) ||
+                   kv_budget_calls_for(KV_SLOW_CLIENTS)
                ? STRAINED
                : EASY;
 }
@@ -544,7 +546,7 @@ static bool has_place(struct kv_node *node)
     for (size_t i = 0; i < KV_READS_AT_ONCE; i++) {
         n += node->long_reads[i] != NULL;
     }
-    return n == 0 || (n < KV_READS_AT_ONCE && !kv_budget_is_tight());
+    return n == 0 || (n < KV_READS_AT_ONCE && !kv_budget_calls_for(KV_WORK_SERIALLY));
 }
 
 void kv_node_long_reads_turn(struct kv_node *node)

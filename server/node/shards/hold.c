@@ -137,7 +137,7 @@ static bool is_crowded(const struct kv_node *node)
     const uint64_t bytes_max = kv_budget_bound(KV_NODE_REQUEST_BYTES_MAX, KV_BUDGET_BESIDE_SHARE);
 
     return node->lists[KV_OP_HELD].count > KV_NODE_REQUESTS_MAX / QUEUE_SHARE ||
-           node->ops_bytes > bytes_max / QUEUE_SHARE || kv_budget_pressure() >= KV_BUDGET_EXCEEDED;
+           node->ops_bytes > bytes_max / QUEUE_SHARE || kv_budget_calls_for(KV_SHED_CLIENTS);
 }
 
 static void release(struct kv_node *node, struct kv_op *op)

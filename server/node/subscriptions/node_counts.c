@@ -323,7 +323,7 @@ static bool is_gone(struct kv_node *node, uint64_t id)
 {
     const struct kv_node_peer *peer = kv_node_peer(node, id);
     const uint64_t heard_ms =
-        kv_max_u64(kv_replica_heard_ms(node->replica, id), node->time_base_ns / 1000000);
+        kv_max_u64(kv_replica_heard_ms(node->replica, id), node->clock.base_ns / 1000000);
 
     return id != node->options.node_id && (!peer || now_ms(node) >= heard_ms + SILENT_MS);
 }

@@ -59,6 +59,7 @@ def test_refused_writes_are_repeated_and_done_once(tmp_path, role, tls):
                 return refusals(node)
 
             wait_for_count(refused, REFUSALS_MIN, "the node refuses the crowd")
+            wait_until(lambda: refused() and node.delayed_s("overload"), "the metric names it")
             output, _ = crowd.communicate(timeout=2 * PATIENCE_S)
             assert crowd.returncode == 0
             counters = [modest.call(counter_get=kv.CounterGet(key=b"crowd/%d" % i))

@@ -59,6 +59,7 @@ def test_each_node_slows_only_writes_to_leaving_slots_and_only_for_a_live_mover(
             wait_until(lambda: pace() and holds(node, "INCR", "a"), "a write is slowed")
             wait_until(lambda: pace() and holds(node, "EVAL", "redis.call('incr', 'a')", 0),
                        "a script without declared keys is slowed")
+            wait_until(lambda: node.delayed_s("move"), "the metric names the reason")
             for command in [("INCR", "b"), ("GET", "a"), ("SPUBLISH", "a", "text"),
                             ("EVAL", "redis.call('incr', KEYS[1])", 1, "b")]:
                 assert pace() and not holds(node, *command)

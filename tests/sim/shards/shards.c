@@ -253,7 +253,7 @@ static void age(struct sim *cluster)
     if (leader != 0) {
         cluster->age_ms =
             AGE_STEP_MS * ((cluster->shard + cluster->first->options.seed) % SIM_SHARDS_MAX);
-        cluster->nodes[leader].node->time_base_ms += (int64_t)cluster->age_ms;
+        cluster->nodes[leader].node->clock.base_ms += (int64_t)cluster->age_ms;
     }
 }
 

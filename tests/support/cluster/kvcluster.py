@@ -258,6 +258,9 @@ class Node:
         return {line.rpartition(" ")[0]: float(line.rpartition(" ")[2])
                 for line in lines if line.startswith("kvd_")}
 
+    def delayed_s(self, reason):
+        return self.metrics()[f'kvd_writes_delayed_seconds_total{{reason="{reason}"}}']
+
     def connect(self, kind, *arguments, **options):
         """A client of this kind."""
         return kind(self.ports["client"], *arguments, **options)

@@ -31,15 +31,46 @@ static void memory_that_nobody_charges_leaves_less_for_clients(void **state)
     assert_int_equal(kv_budget_client_share(), 100 * KV_MIB);
     kv_budget_note_resident(428 * KV_MIB);
     assert_int_equal(kv_budget_client_share(), 60 * KV_MIB);
-    assert_false(kv_budget_is_tight());
+    assert_false(kv_budget_calls_for(KV_FREE_SPARES));
     kv_budget_note_resident(520 * KV_MIB);
     assert_int_equal(kv_budget_client_share(), KV_BUDGET_CLIENT_BYTES_MIN);
-    assert_true(kv_budget_is_tight());
-    assert_false(kv_budget_is_critical());
+    assert_true(kv_budget_calls_for(KV_FREE_SPARES));
+    assert_false(kv_budget_calls_for(KV_END_LONG_READS));
     assert_true(kv_budget_fits_write(13 * KV_MIB));
     assert_false(kv_budget_fits_write(14 * KV_MIB));
     kv_budget_note_resident(LIMIT + 1);
-    assert_true(kv_budget_is_critical());
+    assert_true(kv_budget_calls_for(KV_END_LONG_READS));
+}
+
+/* The reserve for a command is 92 MiB, and the share of the clients 100 MiB. */
+static void each_remedy_begins_at_its_threshold(void **state)
+{
+    static const struct {
+        enum kv_remedy remedy;
+        uint64_t free_kib, client_kib; /* the one that is given is just not enough */
+    } rows[] = {
+        {KV_MAKE_ROOM, .free_kib = 276 * 1024},
+        {KV_FREE_SPARES, .free_kib = 92 * 1024},
+        {KV_WORK_SERIALLY, .free_kib = 92 * 1024},
+        {KV_END_VIEWS, .free_kib = 92 * 1024},
+        {KV_CLOSE_UNSENT, .free_kib = 92 * 1024},
+        {KV_END_LONG_READS, .free_kib = 46 * 1024},
+        {KV_SLOW_CLIENTS, .client_kib = 51200},
+        {KV_SHED_CLIENTS, .client_kib = 102400},
+        {KV_STOP_FLOODS, .client_kib = 115200},
+        {KV_STOP_GROWTH, .client_kib = 140800},
+    };
+
+    _Static_assert(sizeof rows / sizeof rows[0] == KV_STOP_GROWTH + 1, "a row for each remedy");
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        for (unsigned beyond = 0; beyond <= 1; beyond++) {
+            kv_budget_note_resident(rows[i].free_kib ? LIMIT - rows[i].free_kib * KV_KIB + beyond
+                                                     : 0);
+            kv_budget_charge(KV_BUDGET_REPLIES, (int64_t)(rows[i].client_kib * KV_KIB + beyond));
+            assert_int_equal(kv_budget_calls_for(rows[i].remedy), beyond);
+            tear_down(state);
+        }
+    }
 }
 
 static void sockets_are_not_free_memory(void **state)
@@ -57,10 +88,8 @@ static void a_client_may_hold_little_until_the_share_is_exhausted(void **state)
 {
     (void)state;
     kv_budget_charge(KV_BUDGET_REPLIES, 60 * KV_MIB);
-    assert_int_equal(kv_budget_pressure(), KV_BUDGET_SHORT);
     assert_int_equal(kv_budget_room(), 40 * KV_MIB);
     kv_budget_charge(KV_BUDGET_REPLIES, 60 * KV_MIB);
-    assert_int_equal(kv_budget_pressure(), KV_BUDGET_FLOODED);
     assert_true(kv_budget_may_hold(6 * KV_MIB));
     assert_false(kv_budget_may_hold(7 * KV_MIB));
     kv_budget_charge(KV_BUDGET_REPLIES, 60 * KV_MIB);
@@ -109,6 +138,7 @@ int main(void)
 #define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         CASE(memory_that_nobody_charges_leaves_less_for_clients),
+        CASE(each_remedy_begins_at_its_threshold),
         CASE(sockets_are_not_free_memory),
         CASE(a_client_may_hold_little_until_the_share_is_exhausted),
         CASE(a_large_backlog_stops_growing_above_the_share),

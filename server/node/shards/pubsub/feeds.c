@@ -131,7 +131,7 @@ static void read_if_due(struct kv_node *node, struct feed *feed, uint64_t at_ms)
     request.command_case = KV__REQUEST__COMMAND_LINK_READ;
     request.link_read = &read;
     feed->drops_answer = false;
-    feed->is_reading = kv_budget_pressure() < KV_BUDGET_EXCEEDED &&
+    feed->is_reading = !kv_budget_calls_for(KV_SHED_CLIENTS) &&
                        kv_node_link_call(node, feed->shard, &request, on_read, feed) == 0;
     feed->retry_ms = feed->is_reading ? 0 : at_ms + RETRY_MS;
 }

@@ -61,6 +61,11 @@ void kv_node_stream_room(struct kv_node *node, struct kv_listener *listener)
     (void)listener;
 }
 
+void kv_node_note_overload(struct kv_node *node)
+{
+    (void)node;
+}
+
 int64_t kv_node_revision(const struct kv_node *node)
 {
     return kv_machine_revision(node->machine);

@@ -104,6 +104,11 @@ void kv_node_submit(struct kv_node *node, struct kv_op *op)
 /* For /metrics. The real one would link the real node. */
 const uint64_t kv_turn_bounds_ns[KV_TURN_BUCKETS];
 
+void kv_node_note_overload(struct kv_node *node)
+{
+    (void)node;
+}
+
 int64_t kv_node_revision(const struct kv_node *node)
 {
     (void)node;

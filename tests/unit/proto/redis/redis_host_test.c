@@ -240,7 +240,7 @@ static void test_many_monitors_stay_within_the_share(void **state)
     }
     for (size_t i = 0; i < LINES; i++) {
         kv_redis_monitor_send(host, kv_slice_of(line, sizeof line));
-        assert_true(kv_budget_pressure() < KV_BUDGET_EXCEEDED);
+        assert_true(!kv_budget_calls_for(KV_SHED_CLIENTS));
         /* The first monitor's copy grows first, and so has room up to the usual bound. */
         assert_int_equal(host->monitors->is_killed,
                          i * sizeof line > KV_REDIS_MONITOR_BYTES_MAX / MONITORS);

@@ -161,9 +161,9 @@ static struct cluster_request *forward_largest(struct cluster *cluster, unsigned
 
 static bool is_window_full(struct cluster *cluster, void *arg)
 {
-    const struct kv_node *node = cluster_node(cluster, *(const unsigned *)arg);
+    struct kv_node *node = cluster_node(cluster, *(const unsigned *)arg);
 
-    return !kv_node_can_propose(node, 2 * LEFT_BYTES) && kv_node_can_propose(node, LEFT_BYTES / 2);
+    return !kv_flow_takes(node, 2 * LEFT_BYTES) && kv_flow_takes(node, LEFT_BYTES / 2);
 }
 
 /* The large one has few bytes: there is room for it in the window, and none for the one before. */
