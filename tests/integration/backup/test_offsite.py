@@ -1,16 +1,18 @@
 """kvd-backup and kvd-offsite with age, rclone and a local S3 server: docs/operations/offsite.md."""
 
+import contextlib
 import os
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import time
 
 import pytest
 import yaml
 from backups import Restored, restore
-from kvcluster import KVCTL, KVD, MIB, PATIENCE_S, ROOT, Cluster, kv, wait_until
+from kvcluster import HOST, KVCTL, KVD, MIB, PATIENCE_S, ROOT, Cluster, kv, wait_until
 from kvctl_process import Staying
 from monitoring import PROMTOOL, RULES
 from s3 import S3, age_key
@@ -158,6 +160,28 @@ def test_failed_copies_raise_the_alert_and_are_caught_up(host, s3, cluster, node
     copied = re.findall(r"copied (.*)", host.run("kvd-backup", KVCTL_LOCAL=str(node.directory)))
     assert len(copied) == 4 and copied[::-1] == list(s3.objects())
     assert_alert(node, tmp_path, fires=False)
+
+
+def test_a_silent_endpoint_does_not_delay_the_next_backup(host, cluster, tmp_path):
+    """The test shortens rclone's timeout, and counts how often a run waits for it."""
+    (tmp_path / "bin").mkdir()
+    (tmp_path / "bin/rclone").write_text(
+        '#!/bin/sh\necho "$RCLONE_TIMEOUT" >"$0.timeout"\n'
+        'RCLONE_TIMEOUT=100ms exec /usr/bin/rclone "$@"\n')
+    (tmp_path / "bin/rclone").chmod(0o755)
+    del host.variables["RCLONE_RETRIES"], host.variables["RCLONE_LOW_LEVEL_RETRIES"]
+    with socket.create_server((HOST, 0), backlog=128) as silent:
+        said = host.back_up(
+            cluster, 1, PATH=f"{tmp_path}/bin:{host.variables['PATH']}",
+            RCLONE_CONFIG_STORE_ENDPOINT="http://%s:%d" % silent.getsockname())
+        silent.setblocking(False)
+        n_waits = 0
+        with contextlib.suppress(BlockingIOError):
+            while True:
+                silent.accept()[0].close()
+                n_waits += 1
+    assert "timeout" in said and len(list(host.backups.glob("*.snap"))) == 1
+    assert 0 < n_waits * int((tmp_path / "bin/rclone.timeout").read_text().rstrip("s\n")) <= 300
 
 
 def test_no_plain_text_leaves_by_mistake(host, s3, cluster, tmp_path):
