@@ -468,6 +468,8 @@
     (64 * KV_MIB) /* packed in one turn for those that are live; who is beyond reads the past */
 #define KV_DEADLINE_DEFAULT_MS 5000 /* of a request that names none */
 #define KV_DEADLINE_MAX_MS 600000
+/* Of a command with KV_LASTS: it ends only after KV_DEADLINE_MAX_MS without progress. */
+#define KV_DEADLINE_OPEN_MS UINT32_MAX
 
 #define KV_LONG_TURN_CPU_NS 5000000u /* of the core: counted */
 #define KV_SLOW_TURN_NS 20000000u    /* of the core: logged with its cause */

@@ -175,6 +175,12 @@ struct kv_held_snapshot {
 /* Keeps a snapshot for a reader, for KV_SNAPSHOT_FETCH_IDLE_MS after each call: that of this index
  * and term, or of index 0 the newest. Fills *held. False: there is none. */
 bool kv_replica_hold_snapshot(struct kv_replica *replica, struct kv_held_snapshot *held);
+/* Returns the progress of a member's snapshot. That of another member is known only if it fetches
+ * from this node. */
+struct kv_snapshot_progress kv_replica_snapshot_progress(const struct kv_replica *replica,
+                                                         uint64_t member_id);
+/* Returns when an own snapshot last made progress. */
+uint64_t kv_replica_snapshot_advanced_ms(const struct kv_replica *replica);
 /* Describes what is applied, for a backup that the caller makes. The configuration is borrowed
  * until the next turn. False: the state is not to be trusted, or not that of a whole entry. */
 bool kv_replica_describe_applied(const struct kv_replica *replica,

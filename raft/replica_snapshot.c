@@ -140,6 +140,18 @@ bool kv_replica_hold_snapshot(struct kv_replica *r, struct kv_held_snapshot *hel
     return true;
 }
 
+struct kv_snapshot_progress kv_replica_snapshot_progress(const struct kv_replica *r,
+                                                         uint64_t member_id)
+{
+    return member_id == r->options.node_id ? kv_snapshots_progress(&r->snapshots)
+                                           : kv_snapshots_peer_progress(&r->snapshots, member_id);
+}
+
+uint64_t kv_replica_snapshot_advanced_ms(const struct kv_replica *r)
+{
+    return r->snapshots.take.advanced_ms;
+}
+
 int kv_replica_read_log(struct kv_replica *r,
                         uint64_t after_index,
                         uint64_t after_term,

@@ -1,6 +1,7 @@
 #include "server/notify.h"
 
 #include "common/limits.h"
+#include "common/log.h"
 #include "server/net/metrics/metrics.h"
 
 #include <inttypes.h>
@@ -11,6 +12,7 @@
 
 /* What a process spends between two calls that has nothing to do. */
 enum { IDLE_US = 5000 };
+enum { BLOCKS_PER_MIB = 2048 }; /* of getrusage() */
 
 static int64_t microseconds(struct timeval time)
 {
@@ -33,6 +35,11 @@ void kv_notify_reading(void)
         sd_notifyf(0,
                    "EXTEND_TIMEOUT_USEC=%" PRIu64 "\nSTATUS=reading the data directory",
                    (uint64_t)KV_NOTIFY_EXTENSION_MS * 1000);
+        KV_LOG(INFO,
+               "kvd",
+               "starting",
+               "status=\"reading the data directory; %ld MiB read from the disk\"",
+               usage.ru_inblock / BLOCKS_PER_MIB);
     }
     spent_us = now_us;
     blocks = now_blocks;
@@ -41,10 +48,19 @@ void kv_notify_reading(void)
 static void
 describe(const struct kv_node_status *status, const char *members, char *ret_text, size_t size)
 {
+    const struct kv_snapshot_progress *snapshot = &status->snapshot_progress;
+
     if (status->serving && status->leader_id == status->node_id) {
         snprintf(ret_text, size, "serving as the leader");
     } else if (status->serving) {
         snprintf(ret_text, size, "serving, the leader is node %" PRIu64, status->leader_id);
+    } else if (snapshot->phase && status->snapshot_fetch_index != 0) {
+        snprintf(ret_text,
+                 size,
+                 "%" PRIu64 " of %" PRIu64 " MiB of a snapshot %s",
+                 (uint64_t)(snapshot->done_bytes / KV_MIB),
+                 (uint64_t)(snapshot->total_bytes / KV_MIB),
+                 snapshot->phase);
     } else if (status->leader_id != 0) {
         snprintf(ret_text,
                  size,
@@ -72,12 +88,19 @@ static bool is_up(const struct kv_node_status *status)
 static void
 note_progress(struct kv_notify *notify, const struct kv_node_status *status, uint64_t now_ms)
 {
-    const uint64_t progress = is_up(status) + status->applied_index + status->snapshot_fetch_bytes +
-                              status->snapshots_installed;
+    const uint64_t progress = is_up(status) + status->applied_index + status->snapshots_installed;
+    const uint64_t snapshot_bytes =
+        status->snapshot_fetch_index != 0 ? status->snapshot_progress.done_bytes : 0;
 
     if (notify->begun_ms == 0) {
+        notify->logged_ms = now_ms;
+    }
+    /* The log may grow faster than a node applies it, but a snapshot has an end. */
+    if (notify->begun_ms == 0 || snapshot_bytes != notify->snapshot_bytes) {
+        notify->snapshot_bytes = snapshot_bytes;
         notify->begun_ms = notify->nearer_ms = now_ms;
     }
+    notify->has_served = notify->has_served || status->serving;
     if (progress != notify->progress) {
         notify->progress = progress;
         notify->nearer_ms = now_ms;
@@ -92,7 +115,10 @@ void kv_notify_status(struct kv_notify *notify,
     char text[sizeof notify->told];
 
     note_progress(notify, status, now_ms);
-    const bool is_stuck = now_ms - notify->nearer_ms >= KV_NOTIFY_PATIENCE_MS ||
+    /* A snapshot advances in steps of some MiB, which take a slow disk many seconds. */
+    const uint64_t patience_ms =
+        status->snapshot_fetch_index != 0 ? KV_NOTIFY_EXTENSION_MS : KV_NOTIFY_PATIENCE_MS;
+    const bool is_stuck = now_ms - notify->nearer_ms >= patience_ms ||
                           now_ms - notify->begun_ms >= KV_NOTIFY_START_MAX_MS;
     const bool becomes_ready =
         !notify->is_ready && (status->serving || (is_up(status) && is_stuck));
@@ -101,6 +127,11 @@ void kv_notify_status(struct kv_notify *notify,
         return;
     }
     describe(status, members, text, sizeof text);
+    if (!notify->has_served && notify->nearer_ms > notify->logged_ms &&
+        notify->nearer_ms - notify->logged_ms >= KV_NOTIFY_INTERVAL_MS) {
+        notify->logged_ms = now_ms;
+        KV_LOG(INFO, "kvd", "starting", "status=\"%s\"", text);
+    }
     if (becomes_ready) {
         notify->is_ready = true;
         sd_notifyf(0, "READY=1\nSTATUS=%s", text);

@@ -3,7 +3,10 @@
  *
  * The start is over when the node serves, so that hosts can be restarted one after the other. It is
  * over as well when nothing has brought the node nearer to that for KV_NOTIFY_PATIENCE_MS: the
- * first host of a cluster waits for hosts that are started after it. */
+ * first host of a cluster waits for hosts that are started after it.
+ *
+ * A long start also logs the event `starting`, but only while it makes progress. deploy/up relies
+ * on that. */
 #ifndef KV_NOTIFY_H
 #define KV_NOTIFY_H
 
@@ -12,10 +15,13 @@
 /* Zero-initialised. */
 struct kv_notify {
     bool is_ready;
-    uint64_t begun_ms;    /* first call, ... */
+    bool has_served;
+    uint64_t begun_ms;    /* first call, or the last one that found a snapshot advancing, ... */
     uint64_t nearer_ms;   /* ... last one that found progress, ... */
     uint64_t extended_ms; /* ... last one that asked for more time */
+    uint64_t logged_ms;
     uint64_t progress;
+    uint64_t snapshot_bytes;
     uint64_t told_ms;
     char told[512];
 };

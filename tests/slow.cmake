@@ -12,7 +12,8 @@ set_property(TEST
     integration/etcd_watch integration/hard_moves integration/http_port integration/inspect integration/keeper_expiry
     integration/kvctl_config integration/kvctl_files integration/kvctl_lock integration/kvctl_routing
     integration/kvctl_streams integration/kvctl_terminal integration/kvctl_users integration/libkv_released
-    integration/lines integration/login integration/login_files integration/member_refusals integration/memcached_binary
+    integration/lines integration/long_work
+    integration/login integration/login_files integration/member_refusals integration/memcached_binary
     integration/move integration/move_newest integration/offsite integration/overload integration/peer_strangers
     integration/peer_tls integration/portable integration/projects integration/quiet_ranges
     integration/redis_admin integration/redis_expiry

@@ -94,8 +94,8 @@ static const struct kvctl_command cluster_commands[] = {
      .summary = "wait until a change of the members is complete",
      .details =
          "Without options it waits until every member is a reachable voter. It also waits for "
-         "nodes to start, and for a\nleader. After 5 minutes, or --timeout, the exit code is 2; "
-         "it is 3 if no majority answers then.",
+         "nodes to start, and for a\nleader. After 5 minutes in which no member catches up, or "
+         "after --timeout, the exit code is 2; it is 3 if\nno majority answers then.",
      .example = "kvctl member wait --removed 3",
      .run = kvctl_run_member_wait},
     {.name = "top",
@@ -112,28 +112,31 @@ static const struct kvctl_command cluster_commands[] = {
      .run = kvctl_run_top},
     {.name = "snapshot take",
      .arguments = "",
+     .lasts = true,
      .summary = "write a snapshot on each endpoint now",
-     .details = "Waits until the snapshot is written, at most 5 minutes or --timeout. The node can "
-                "then delete older log.",
+     .details = "Waits until the snapshot is written. The node can then delete older log. kvctl "
+                "gives up after 10 minutes\nwithout progress, or after --timeout.",
      .example = "kvctl snapshot take",
      .run = kvctl_run_snapshot_take},
     {.name = "snapshot save",
      .arguments = "FILE|DIR|-",
      .options = KVCTL_OPTIONS(KVCTL_KEEP_SETS, KVCTL_NO_HISTORY, KVCTL_NO_REPORT),
      .opens = true,
+     .lasts = true,
      .summary = "save a backup of all data in a file",
      .details =
          "The backup has every write that was acknowledged before. --serializable also works "
          "without a majority, with\nwhat one node knows. In a directory the file gets the "
          "time as its name. `kvd restore` makes a new cluster of\na backup, `kvd inspect "
          "snapshot FILE --load` checks it. With several shards, DIR gets a backup set of all\nof "
-         "them, and a FILE needs --shard.",
+         "them, and a FILE needs --shard. kvctl gives up after 10 minutes without progress.",
      .example = "kvctl snapshot save /var/backups/kvd --keep 48",
      .run = kvctl_run_snapshot_save},
     {.name = "snapshot follow",
      .arguments = "DIR",
      .options = KVCTL_OPTIONS(KVCTL_KEEP_SETS, KVCTL_NO_REPORT),
      .stays = true,
+     .lasts = true,
      .summary = "save a backup in a directory, and each change after it",
      .details =
          "Runs until it is interrupted, and copies new changes every second. `kvd restore DIR "
@@ -170,14 +173,15 @@ static const struct kvctl_command cluster_commands[] = {
     {.name = "cluster restart",
      .arguments = "",
      .options = KVCTL_OPTIONS(KVCTL_EXEC, KVCTL_YES),
+     .lasts = true,
      .summary = "restart the nodes one after the other, while the others serve",
      .details =
          "Says which node may be restarted now, waits until it serves again, and goes on with the "
          "next; the leader is the\nlast. If a node is away or lacks data, no other one may be "
          "restarted: kvctl says what to do, and ends with code 2.\n--exec CMD restarts them: it "
-         "gets KV_NODE, the id, and KV_ENDPOINT, the address. The node must be back after\n5 "
-         "minutes, or --timeout. --yes also restarts clusters of one or two voters, which do not "
-         "serve meanwhile.",
+         "gets KV_NODE, the id, and KV_ENDPOINT, the address. kvctl then gives up after\n5 "
+         "minutes without progress, or after --timeout. --yes also restarts clusters of one or two "
+         "voters, which\ndo not serve meanwhile.",
      .example = "kvctl cluster restart --exec 'ssh ${KV_ENDPOINT%:*} sudo systemctl restart kvd'",
      .run = kvctl_run_cluster_restart},
     {.name = "help",

@@ -210,7 +210,7 @@ spec:
             - {name: peer, containerPort: 4701}
             - {name: http, containerPort: 4702}
             - {name: redis, containerPort: 4703}
-          # Half an hour to load the data, or to wait for a join.
+          # It also passes while the node loads or fetches its data, however long that takes.
           startupProbe:
             httpGet: {path: /livez, port: http}
             periodSeconds: 2

@@ -370,6 +370,7 @@ static void load_done(struct kv_job *job)
         const struct kv_state_ops *state = options->state;
         const bool waits = state->is_making_room && state->is_making_room(options->state_arg);
 
+        fetch->loaded_offset = kv_snapshot_reader_offset(fetch->load.reader);
         submit(fetch, waits ? run_nothing : run_load, load_done);
         return;
     }
@@ -451,6 +452,8 @@ static void go_on(struct kv_fetch *fetch, bool is_writing, bool is_awaited)
         submit(fetch, run_write, write_done);
     }
     if (asks) {
+        /* The sender had nothing to answer while the own disk was slow. */
+        fetch->heard_ms = now_ms(fetch);
         ask(fetch);
     }
 }
@@ -557,7 +560,7 @@ static void start_fetch(struct kv_fetch *fetch, uint64_t from_id, const Kv__Inst
     fetch->term = offer->term;
     fetch->refused = (struct kv_snapshot_id){0};
     kv_buf_clear(&fetch->missed);
-    fetch->next_offset = fetch->written_offset = 0;
+    fetch->next_offset = fetch->written_offset = fetch->loaded_offset = 0;
     fetch->heard_ms = now_ms(fetch);
     KV_LOG(INFO,
            "raft",
@@ -679,6 +682,7 @@ static void stay_in_mind(struct kv_fetch *fetch, uint64_t now)
         now >= fetch->asked_ms + KV_SNAPSHOT_FETCH_TIMEOUT_MS) {
         KV_REACHED("snapshot-stays-in-mind");
         a_byte.size = 1;
+        a_byte.loaded_bytes = fetch->loaded_offset;
         send_fetch(fetch, &a_byte);
     }
 }
@@ -686,6 +690,8 @@ static void stay_in_mind(struct kv_fetch *fetch, uint64_t now)
 void kv_fetch_on_time(struct kv_fetch *fetch, uint64_t now)
 {
     const struct kv_snapshots_options *options = &fetch->snapshots->options;
+    /* The own disk may take any time. */
+    const bool waits_for_peer = states[fetch->state].awaits_piece || !kv_fetch_has_job(fetch);
 
     if (fetch->missed.size > 0 && may_begin(fetch)) {
         begin_missed(fetch);
@@ -696,7 +702,7 @@ void kv_fetch_on_time(struct kv_fetch *fetch, uint64_t now)
     }
     /* The log has caught up, or nobody offers it any more. */
     if (options->ops->has_entry(options->arg, fetch->descriptor.index, fetch->descriptor.term) ||
-        (fetch->state != KV_FETCH_LOADING && now >= fetch->heard_ms + KV_SNAPSHOT_FETCH_IDLE_MS)) {
+        (waits_for_peer && now >= fetch->heard_ms + KV_SNAPSHOT_FETCH_IDLE_MS)) {
         KV_REACHED("snapshot-fetch-given-up");
         kv_fetch_cancel(fetch);
         return;

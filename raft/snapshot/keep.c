@@ -102,6 +102,25 @@ uint64_t kv_snapshots_next_bytes(const struct kv_snapshots *s)
     return kv_min_u64(state, kv_snapshots_newest_bytes(s) + grown);
 }
 
+struct kv_snapshot_progress kv_snapshots_progress(const struct kv_snapshots *s)
+{
+    const struct kv_fetch *fetch = &s->fetch;
+    const uint64_t size = fetch->descriptor.size_bytes;
+    const uint64_t written = s->take.written_bytes;
+
+    if (kv_fetch_is_receiving(fetch)) {
+        return (struct kv_snapshot_progress){"fetched", fetch->written_offset, size};
+    }
+    if (fetch->state == KV_FETCH_LOADING) {
+        return (struct kv_snapshot_progress){"loaded", fetch->loaded_offset, size};
+    }
+    if (s->take.under_way) {
+        return (struct kv_snapshot_progress){
+            "written", written, kv_max_u64(written, kv_snapshots_next_bytes(s))};
+    }
+    return (struct kv_snapshot_progress){0};
+}
+
 static bool is_fetched(const struct kv_kept_snapshot *kept, uint64_t now_ms)
 {
     return kept->fetched_ms != 0 && now_ms < kept->fetched_ms + KV_SNAPSHOT_FETCH_IDLE_MS;

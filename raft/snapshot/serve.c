@@ -104,8 +104,38 @@ static struct kv_snapshot_serve *serve_of(struct kv_snapshots *s, uint64_t peer_
     }
     if (idle) {
         idle->peer_id = peer_id;
+        idle->progress = (struct kv_snapshot_progress){0};
     }
     return idle;
+}
+
+/* A request for one byte only keeps the file here, so its offset says nothing. */
+static void
+note_progress(struct kv_snapshot_serve *serve, const Kv__SnapshotFetch *fetch, uint64_t size_bytes)
+{
+    const struct kv_snapshots_options *options = &serve->snapshots->options;
+
+    serve->asked_ms = options->ops->now_ms(options->arg);
+    if (fetch->loaded_bytes > 0) {
+        serve->progress = (struct kv_snapshot_progress){"loaded", fetch->loaded_bytes, size_bytes};
+    } else if (fetch->size > 1) {
+        serve->progress = (struct kv_snapshot_progress){"fetched", fetch->offset, size_bytes};
+    }
+}
+
+struct kv_snapshot_progress kv_snapshots_peer_progress(const struct kv_snapshots *s,
+                                                       uint64_t peer_id)
+{
+    const uint64_t now_ms = s->options.ops->now_ms(s->options.arg);
+
+    for (size_t i = 0; i < KV_MEMBERS_MAX; i++) {
+        const struct kv_snapshot_serve *serve = &s->serves[i];
+
+        if (serve->peer_id == peer_id && now_ms < serve->asked_ms + KV_SNAPSHOT_FETCH_IDLE_MS) {
+            return serve->progress;
+        }
+    }
+    return (struct kv_snapshot_progress){0};
 }
 
 void kv_snapshots_serve(struct kv_snapshots *s,
@@ -125,6 +155,9 @@ void kv_snapshots_serve(struct kv_snapshots *s,
                peer_id);
         kv_snapshots_check(s, fetch->last_index, fetch->last_term);
         return;
+    }
+    if (serve && kept) {
+        note_progress(serve, fetch, kept->descriptor.size_bytes);
     }
     if (!serve || serve->under_way) {
         return; /* one at a time: it asks again */

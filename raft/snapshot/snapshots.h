@@ -75,6 +75,7 @@ struct kv_snapshot_take {
     uint64_t replay_ns;
     uint64_t state_bytes;
     uint64_t written_bytes; /* by the jobs that are done */
+    uint64_t advanced_ms;   /* when it began, or its last job was done */
     size_t job_bytes;       /* a job ends with the block that reaches so many */
     struct kv_pace pace;
     uint64_t rests_until_ms;
@@ -126,6 +127,8 @@ struct kv_snapshot_serve {
     uint64_t offset;
     size_t size;
     struct kv_pace pace;
+    struct kv_snapshot_progress progress; /* of the peer, ... */
+    uint64_t asked_ms;                    /* ... when it last asked */
     struct kv_buf data;
     int status;
 };
@@ -171,6 +174,7 @@ struct kv_fetch {
     struct kv_snapshot_receiver *receiver;
     uint64_t next_offset;    /* to be asked for, or awaited */
     uint64_t written_offset; /* in the file */
+    uint64_t loaded_offset;  /* by the jobs that are done */
     uint64_t asked_ms;
     uint64_t patience_ms; /* then a piece is asked for again; grows where the network is slow ... */
     size_t piece_bytes;   /* ... and what is asked for becomes less */
@@ -224,6 +228,8 @@ uint64_t kv_snapshots_newest_bytes(const struct kv_snapshots *snapshots);
 /* Estimates the file of a snapshot of the present state, or of the running snapshot if that is
  * larger. What is new counts as incompressible. */
 uint64_t kv_snapshots_next_bytes(const struct kv_snapshots *snapshots);
+/* Returns the progress of what this node fetches or loads, or else of what it writes. */
+struct kv_snapshot_progress kv_snapshots_progress(const struct kv_snapshots *snapshots);
 /* The file is complete and synced: keeps it, in place of all when it is installed. */
 void kv_snapshots_keep(struct kv_snapshots *snapshots,
                        const struct kv_snapshot_descriptor *descriptor,
@@ -280,6 +286,9 @@ void kv_snapshots_serve(struct kv_snapshots *snapshots,
                         uint64_t peer_id,
                         const Kv__SnapshotFetch *fetch,
                         bool is_unfit);
+/* Returns the progress of a peer that fetches from this node. */
+struct kv_snapshot_progress kv_snapshots_peer_progress(const struct kv_snapshots *snapshots,
+                                                       uint64_t peer_id);
 /* Reads the pieces whose rest is over. */
 void kv_snapshots_serve_turn(struct kv_snapshots *snapshots);
 

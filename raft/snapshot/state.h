@@ -6,6 +6,13 @@
 #include "common/bytes.h"
 #include "common/status.h"
 
+/* How far a snapshot file is. */
+struct kv_snapshot_progress {
+    const char *phase; /* "written", "fetched" or "loaded"; NULL: there is no such work */
+    uint64_t done_bytes;
+    uint64_t total_bytes; /* an estimate while it is written */
+};
+
 struct kv_state_ops {
     /* Roughly what a snapshot of it takes. */
     uint64_t (*bytes)(void *arg);

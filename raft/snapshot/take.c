@@ -169,6 +169,7 @@ static void take_done(struct kv_job *job)
     bool has_ended = s->options.ops->has_ended(s->options.arg);
 
     take->written_bytes = take->writer ? kv_snapshot_writer_bytes(take->writer) : 0;
+    take->advanced_ms = s->options.ops->now_ms(s->options.arg);
     if (take->status == 1 && !has_ended) {
         rest_or_write(s);
         return;
@@ -231,7 +232,8 @@ static void start_take(struct kv_snapshots *s)
     take->under_way = true;
     take->job.run = run_take;
     take->job.done = take_done;
-    take->rests_until_ms = s->options.ops->now_ms(s->options.arg) + KV_SNAPSHOT_RESTS_MS;
+    take->advanced_ms = s->options.ops->now_ms(s->options.arg);
+    take->rests_until_ms = take->advanced_ms + KV_SNAPSHOT_RESTS_MS;
     kv_pace_step(&take->pace, s);
     write_next(s);
 }

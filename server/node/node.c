@@ -667,6 +667,8 @@ static void fill_replica_status(struct kv_node *node, struct kv_node_status *ret
     ret_status->snapshots_installed = status->snapshots_installed;
     ret_status->snapshot_fetch_index = status->fetch_index;
     ret_status->snapshot_fetch_bytes = status->fetch_bytes;
+    ret_status->snapshot_progress =
+        kv_replica_snapshot_progress(node->replica, node->options.node_id);
     ret_status->wal_syncs = status->wal.syncs;
     ret_status->wal_sync_ns_total = status->wal.sync_ns_total;
     ret_status->wal_sync_ns_max = status->wal.sync_ns_max;

@@ -18,6 +18,7 @@
 #include "proto/kv.pb-c.h"
 #include "raft/io/env.h"
 #include "raft/member_status.h"
+#include "raft/snapshot/state.h"
 #include "raft/wal/wal.h"
 #include "server/machine/machine.h"
 #include "server/node/flow/reason.h"
@@ -456,6 +457,7 @@ struct kv_node_status {
     uint64_t snapshot_index, snapshot_bytes; /* of the newest */
     uint64_t snapshots_taken, snapshots_installed;
     uint64_t snapshot_fetch_index, snapshot_fetch_bytes; /* being fetched from the leader */
+    struct kv_snapshot_progress snapshot_progress;
     bool has_leader_lease;
     uint64_t entries_proposed, commands_proposed, commands_applied, reads_served, confirm_rounds;
     uint64_t forwarded, elections, requests_waiting, request_bytes_waiting, streams;

@@ -50,6 +50,7 @@ static void answer_status(struct kv_node *node, struct kv_op *op)
     Kv__StatusResult result = KV__STATUS_RESULT__INIT;
     struct kv_node_status status;
     struct memory_parts memory;
+    Kv__SnapshotProgress progress;
     char state[sizeof status.state + sizeof status.waits_for + 16];
 
     kv_node_status_get(node, &status);
@@ -101,6 +102,7 @@ static void answer_status(struct kv_node *node, struct kv_op *op)
     result.snapshot_bytes = status.snapshot_bytes;
     result.snapshot_fetch_index = status.snapshot_fetch_index;
     result.snapshot_fetch_bytes = status.snapshot_fetch_bytes;
+    result.snapshot_progress = kv_node_snapshot_progress(node, status.node_id, &progress);
     result.auth_mode = kv_machine_users(node->machine)->mode;
     result.shard_mode = status.shard.mode;
     result.shard = status.shard.number;

@@ -4,6 +4,7 @@
  * A backup without history has no file, nor has a node whose data directory is gone. The node then
  * makes the bytes twice, from two views of one state: to learn their number, which the first piece
  * states, and to send them. */
+#include "common/math/min_max.h"
 #include "common/reached.h"
 #include "proto/bytes.h"
 #include "raft/snapshot/stream.h"
@@ -29,6 +30,7 @@ struct kv_node_backup {
     struct kv_slice head;         /* of the copy that is resumed; empty: checked, or a new one */
     uint64_t offset;              /* of the next piece */
     uint64_t next_ns;             /* no piece before */
+    uint64_t advanced_ms;         /* when it began, or a piece was last read or sent */
     struct kv_buf piece;          /* read, and not sent yet */
     struct pass pass;             /* that is being read */
     struct pass second_pass;      /* while the first one measures */
@@ -98,6 +100,7 @@ static void read_done(struct kv_job *job)
     struct kv_node_backup *backup = (struct kv_node_backup *)job;
 
     backup->is_reading = false;
+    backup->advanced_ms = kv_node_now_ns(backup->node) / 1000000;
     backup->node->n_backup_reads--;
     backup->node->again = true;
     if (!backup->op) {
@@ -246,6 +249,7 @@ static void send_piece(struct kv_node *node, struct kv_op *op)
     taken = node->options.ops->stream_item(node->options.arg, op, &item);
     op->credit -= taken < op->credit ? taken : op->credit;
     backup->offset += backup->piece.size;
+    backup->advanced_ms = now_ns / 1000000;
     /* A piece that is late, by the timer or the disk, does not delay the next one. */
     backup->next_ns = backup->next_ns + piece_ns > now_ns ? backup->next_ns + piece_ns : now_ns;
     kv_buf_clear(&backup->piece);
@@ -285,6 +289,13 @@ static void serve(struct kv_node *node, struct kv_op *op)
         return;
     }
     if (backup->is_reading) {
+        /* A slow disk may take longer for a piece than the file is held. The worker reads
+         * backup->file, so the hold fills a copy. */
+        struct kv_held_snapshot file = backup->file;
+
+        if (!backup->pass.stream) {
+            (void)kv_replica_hold_snapshot(node->replica, &file);
+        }
         return;
     }
     if (backup->status != 0) {
@@ -349,6 +360,55 @@ uint64_t kv_node_backups_wake_ms(const struct kv_node *node)
     return wake_ms;
 }
 
+/* ---------------------------------------------------------------- progress */
+
+Kv__SnapshotProgress *
+kv_node_snapshot_progress(struct kv_node *node, uint64_t member_id, Kv__SnapshotProgress *message)
+{
+    const struct kv_snapshot_progress progress =
+        kv_replica_snapshot_progress(node->replica, member_id);
+
+    kv__snapshot_progress__init(message);
+    message->phase = (char *)(uintptr_t)progress.phase;
+    message->done_bytes = progress.done_bytes;
+    message->total_bytes = progress.total_bytes;
+    return progress.phase ? message : NULL;
+}
+
+void kv_node_long_work_is_due(struct kv_node *node, struct kv_op *op)
+{
+    const struct kv_node_backup *backup = op->backup;
+    const bool awaits_client = backup && !backup->is_reading && backup->piece.size > 0;
+    /* The worker writes a snapshot for this op, or before it reads the op's next piece. */
+    const uint64_t advanced_ms =
+        kv_max_u64(backup ? backup->advanced_ms : 0,
+                   awaits_client ? 0 : kv_replica_snapshot_advanced_ms(node->replica));
+    const uint64_t deadline_ns = (advanced_ms + KV_DEADLINE_MAX_MS) * 1000000;
+
+    if (op->request->deadline_ms <= KV_DEADLINE_MAX_MS) {
+        kv_node_fail(node,
+                     op,
+                     KV_DEADLINE,
+                     backup ? "the stream's deadline has passed before its end"
+                            : "the snapshot is not written in time; it goes on being written");
+    } else if (kv_node_now_ns(node) < deadline_ns) {
+        op->deadline_ns = deadline_ns;
+        node->earliest_deadline_ns = kv_min_u64(node->earliest_deadline_ns, deadline_ns);
+    } else {
+        kv_node_fail(node,
+                     op,
+                     KV_DEADLINE,
+                     "the %s of node %" PRIu64 " has made no progress for %d minutes: %s",
+                     backup ? "backup" : "snapshot",
+                     node->options.node_id,
+                     KV_DEADLINE_MAX_MS / 60000,
+                     awaits_client ? "the client does not read it"
+                                   : "check the disk of that node, or use another node");
+    }
+}
+
+/* ---------------------------------------------------------------- the beginning */
+
 /* False: what the client gave is no head of a snapshot. */
 static bool take_resume(struct kv_node_backup *backup, const Kv__BackupResume *resume)
 {
@@ -377,6 +437,7 @@ void kv_node_backup_begin(struct kv_node *node, struct kv_op *op)
     }
     backup->node = node;
     backup->op = op;
+    backup->advanced_ms = kv_node_now_ns(node) / 1000000;
     backup->without_history = !is_resumed && request->backup->without_history;
     backup->wanted_index = node->replica_status.applied_index;
     kv_buf_init(&backup->piece, KV_SNAPSHOT_PIECE_BYTES);

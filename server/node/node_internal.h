@@ -520,6 +520,13 @@ void kv_node_backup_end(struct kv_op *op);
 void kv_node_backups_turn(struct kv_node *node);
 /* When the next piece may be read; UINT64_MAX: nothing waits for its time. */
 uint64_t kv_node_backups_wake_ms(const struct kv_node *node);
+/* Call at the deadline of a backup or a snapshot. An open deadline moves on if there was progress.
+ * Otherwise the op fails. */
+void kv_node_long_work_is_due(struct kv_node *node, struct kv_op *op);
+/* Fills the message, and returns it. NULL: no snapshot of this member is known to be in progress.
+ */
+Kv__SnapshotProgress *
+kv_node_snapshot_progress(struct kv_node *node, uint64_t member_id, Kv__SnapshotProgress *message);
 /* --- node_log_read.c --- */
 void kv_node_log_read(struct kv_node *node, struct kv_op *op);
 void kv_node_log_read_end(struct kv_op *op);

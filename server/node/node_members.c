@@ -75,11 +75,15 @@ void kv_node_answer_members(struct kv_node *node, struct kv_op *op)
     Kv__MemberListResult result = KV__MEMBER_LIST_RESULT__INIT;
     Kv__Member list[KV_MEMBERS_MAX];
     Kv__Member *pointers[KV_MEMBERS_MAX];
+    Kv__SnapshotProgress progress[KV_MEMBERS_MAX];
 
     for (size_t i = 0; i < members->n; i++) {
         const struct kv_raft_member *member = &members->list[i];
 
         fill_member(node, member->id, member->address, member->is_voter, &list[i]);
+        if (member->id != node->options.node_id) {
+            list[i].snapshot_progress = kv_node_snapshot_progress(node, member->id, &progress[i]);
+        }
     }
     result.n_members = members->n;
     if (members->n == 0) {

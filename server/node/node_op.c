@@ -463,10 +463,9 @@ static void give_up(struct kv_node *node, struct kv_op *op)
         kv_node_fail(node, op, KV_DEADLINE, "the members have not changed in time; they may yet");
         return;
     case KV_OP_SNAPSHOT:
-        kv_node_fail(
-            node, op, KV_DEADLINE, "the snapshot is not written in time; it goes on being written");
-        return;
     case KV_OP_BACKUP:
+        kv_node_long_work_is_due(node, op);
+        return;
     case KV_OP_STREAM:
         kv_node_fail(node, op, KV_DEADLINE, "the stream's deadline has passed before its end");
         return;

@@ -117,7 +117,7 @@ struct kv_bytes kv_bytes_str(const char *string);
 
 /* How a request is to be treated; NULL or zeros: the defaults. */
 struct kv_call_options {
-    unsigned deadline_ms; /* 0: the client's; at most 600000 */
+    unsigned deadline_ms; /* 0: the client's; at most 600000, except for snapshots and backups */
     bool serializable;    /* reads: from the asked node's state; may be behind */
     bool repeatable; /* writes: the caller knows that doing it twice does no harm, so it is sent
                       * again when its outcome is unknown. Think of others who may write in
@@ -508,7 +508,8 @@ int kv_leader_transfer(struct kv_client *client,
 /* Makes the node that answers (open the client with its endpoint alone) write a snapshot of its
  * state, and waits for it. ret_index: the last entry of the log in it; ret_bytes: size of the file;
  * both may be NULL. KV_BUSY: one is being installed there, or the last try failed just now.
- * KV_DEADLINE: it goes on being written. */
+ * KV_DEADLINE: it goes on being written. A deadline may exceed ten minutes, but the node ends the
+ * wait after ten minutes without progress. UINT32_MAX sets no other limit to the node's work. */
 int kv_snapshot_take(struct kv_client *client,
                      const struct kv_call_options *options,
                      uint64_t *ret_index,

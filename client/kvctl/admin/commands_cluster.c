@@ -2,6 +2,7 @@
 #include "client/kvctl/admin/access.h"
 #include "client/kvctl/admin/admin.h"
 #include "client/kvctl/admin/members.h"
+#include "client/kvctl/admin/wait.h"
 #include "client/kvctl/cli/login.h"
 #include "client/kvctl/cli/screen.h"
 #include "client/kvctl/config/config.h"
@@ -406,8 +407,18 @@ int kvctl_run_member_list(struct kvctl *kvctl)
     return KVCTL_OK;
 }
 
-/* Writing a state of some GB takes a while. */
-enum { SNAPSHOT_TIMEOUT_MS = 300000 };
+struct take {
+    struct kvctl_wait wait;
+    const char *endpoint;
+};
+
+static bool look_at_take(void *arg)
+{
+    struct take *take = arg;
+
+    kvctl_wait_show_node(&take->wait, take->endpoint);
+    return kvctl_interrupted();
+}
 
 static int take_snapshot_of(struct kvctl *kvctl,
                             struct kvctl_out *out,
@@ -415,14 +426,21 @@ static int take_snapshot_of(struct kvctl *kvctl,
                             struct kv_client *client)
 {
     struct kv_call_options options = kvctl_call_options(kvctl);
+    struct take take = {.endpoint = endpoint};
     struct kv_error error;
     uint64_t index;
     uint64_t bytes;
+    int status;
 
-    if (kvctl->args.numbers[KVCTL_TIMEOUT] == 0) {
-        options.deadline_ms = SNAPSHOT_TIMEOUT_MS;
-    }
-    if (kv_snapshot_take(client, &options, &index, &bytes, &error) < 0) {
+    options.stop = look_at_take;
+    options.stop_arg = &take;
+    kvctl_wait_begin(&take.wait, kvctl);
+    do {
+        options.deadline_ms = kvctl_wait_deadline_ms(&take.wait);
+        status = kv_snapshot_take(client, &options, &index, &bytes, &error);
+    } while (kvctl_wait_asks_again(&take.wait, status));
+    kvctl_wait_end(&take.wait);
+    if (status < 0) {
         return print_endpoint_error(kvctl, out, endpoint, &error);
     }
     if (out->format == KVCTL_JSON) {

@@ -1,13 +1,13 @@
 /* `kvctl member wait`: waits until a change of the members is complete. */
 #include "client/kvctl/admin/admin.h"
 #include "client/kvctl/admin/members.h"
+#include "client/kvctl/admin/wait.h"
 #include "client/kvctl/config/config.h"
 
 #include <inttypes.h>
 #include <string.h>
 
 enum {
-    PATIENCE_MS = 300000, /* a new node may have to fetch some GB */
     /* A node lists a change before it is committed. The second look shows that a majority of the
      * new members answers. */
     GOOD_LOOKS = 2,
@@ -101,15 +101,15 @@ look(const struct kvctl_source *source, const struct goal *goal, struct kv_error
     return status;
 }
 
-static int wait_for(struct kvctl *kvctl, const struct goal *goal, int64_t patience_ms)
+static int wait_for(struct kvctl_wait *wait, const struct goal *goal)
 {
-    const int64_t end_ms = kvctl_now_ms() + patience_ms;
+    struct kvctl *kvctl = wait->kvctl;
     struct kvctl_source source = kvctl_source_of(kvctl);
     struct kv_error said = {0};
 
     source.options.serializable = false;
-    if (patience_ms < source.options.deadline_ms) {
-        source.options.deadline_ms = (unsigned)patience_ms;
+    if (kvctl_wait_deadline_ms(wait) < source.options.deadline_ms) {
+        source.options.deadline_ms = kvctl_wait_deadline_ms(wait);
     }
     for (int n_good = 0; n_good < GOOD_LOOKS; kvctl_pause()) {
         struct kv_error error;
@@ -123,25 +123,35 @@ static int wait_for(struct kvctl *kvctl, const struct goal *goal, int64_t patien
             continue;
         }
         n_good = 0;
-        if ((code != KVCTL_NOT_MET && code != KVCTL_UNAVAILABLE) || kvctl_now_ms() >= end_ms) {
+        if (code == KVCTL_NOT_MET) {
+            kvctl_wait_follow_members(wait);
+        }
+        if ((code != KVCTL_NOT_MET && code != KVCTL_UNAVAILABLE) || kvctl_wait_gives_up(wait)) {
+            kvctl_wait_end(wait);
             return kvctl_fail(kvctl, &error);
         }
         /* The message of an outage changes with each endpoint that is tried. */
         if (error.status != said.status ||
             (code == KVCTL_NOT_MET && strcmp(error.message, said.message) != 0)) {
+            kvctl_wait_end(wait);
             kvctl_print_line(kvctl->err, "kvctl member wait: waiting: %s", error.message);
             said = error;
         }
     }
-    kvctl_print_done(kvctl);
     return KVCTL_OK;
 }
 
 int kvctl_run_member_wait(struct kvctl *kvctl)
 {
-    const int64_t timeout_ms = kvctl->args.numbers[KVCTL_TIMEOUT];
     struct goal goal = {0};
-    const int code = read_goal(kvctl, &goal);
+    struct kvctl_wait wait;
+    int code = read_goal(kvctl, &goal);
 
-    return code ? code : wait_for(kvctl, &goal, timeout_ms ? timeout_ms : PATIENCE_MS);
+    kvctl_wait_begin(&wait, kvctl);
+    code = code ? code : wait_for(&wait, &goal);
+    kvctl_wait_end(&wait);
+    if (code == KVCTL_OK) {
+        kvctl_print_done(kvctl);
+    }
+    return code;
 }

@@ -1,6 +1,7 @@
 /* `kvctl cluster restart`: says which node may be restarted now, and waits until it is back. */
 #include "client/kvctl/admin/admin.h"
 #include "client/kvctl/admin/members.h"
+#include "client/kvctl/admin/wait.h"
 #include "client/kvctl/cli/login.h"
 #include "client/kvctl/process/job.h"
 #include "client/kvctl/process/process.h"
@@ -11,7 +12,6 @@
 enum {
     LOOK_DEADLINE_MS = 1000, /* for an answer of one node */
     START_MS = 2000,         /* at the start, for what a loaded cluster catches up with by itself */
-    PATIENCE_MS = 300000,    /* after a command, for the node to be back; loading takes a while */
     SAFE_VOTERS = 3,         /* with fewer, none may be away */
 };
 
@@ -23,6 +23,8 @@ struct node {
     bool is_new;        /* it has been restarted */
     bool leads;
     uint64_t commit_index;
+    uint64_t applied_index;
+    bool replays; /* it starts, and has applied entries since the look before */
     char version[64];
     char trouble[200]; /* "": it serves */
 };
@@ -36,6 +38,7 @@ struct restart {
     uint64_t settled_index;
     bool is_judged; /* the last look could compare with that */
     char said[400]; /* the last line */
+    struct kvctl_wait wait;
 };
 
 /* ---------------------------------------------------------------- looking at the nodes */
@@ -51,6 +54,9 @@ static void note_info(struct node *node, const struct kv_node_info *info)
 {
     node->leads = strcmp(info->role, "leader") == 0;
     node->commit_index = info->commit_index;
+    node->replays =
+        strcmp(info->state, "starting") == 0 && info->applied_index > node->applied_index;
+    node->applied_index = info->applied_index;
     snprintf(node->version, sizeof node->version, "%s", info->version);
     node->trouble[0] = '\0';
     if (strcmp(info->state, "serving") != 0) {
@@ -82,7 +88,7 @@ static void look_at(struct kvctl *kvctl, struct node *node)
         /* A client that has lost its node goes to another one, and stays there. */
         kv_client_close(node->client);
         node->client = NULL;
-        node->leads = false;
+        node->leads = node->replays = false;
         snprintf(node->trouble, sizeof node->trouble, "does not answer: start it");
     }
 }
@@ -188,6 +194,7 @@ static int find_nodes(struct restart *restart)
 
 static int refuse(struct restart *restart, const struct node *node, const char *why)
 {
+    kvctl_wait_end(&restart->wait);
     fprintf(restart->kvctl->err,
             "kvctl cluster restart: node %" PRIu64 " %s. Restart no other node before\n",
             node->id,
@@ -208,6 +215,7 @@ say(struct restart *restart, const struct node *node, const char *action, const 
         return;
     }
     memcpy(restart->said, line, sizeof line);
+    kvctl_wait_end(&restart->wait);
     kvctl_out_prose(&out, "%s\n", line);
     if (out.format == KVCTL_JSON) {
         kvctl_out_begin(&out, NULL);
@@ -282,12 +290,11 @@ say_what_to_wait_for(struct restart *restart, const struct node *node, const str
 static int wait_for(struct restart *restart, const struct node *node)
 {
     const struct kvctl_args *args = &restart->kvctl->args;
-    const int64_t patience_ms = args->set[KVCTL_TIMEOUT] ? args->numbers[KVCTL_TIMEOUT]
-                                : args->set[KVCTL_EXEC]  ? PATIENCE_MS
-                                                         : INT64_MAX / 2;
-    const int64_t end_ms = kvctl_now_ms() + patience_ms;
+    /* A person who restarts the node may take any time. */
+    const bool may_give_up = args->set[KVCTL_TIMEOUT] || args->set[KVCTL_EXEC];
     char text[sizeof node->version + 32];
 
+    kvctl_wait_begin(&restart->wait, restart->kvctl);
     for (;;) {
         const struct node *trouble = look(restart);
 
@@ -297,7 +304,12 @@ static int wait_for(struct restart *restart, const struct node *node)
         if (kvctl_interrupted()) {
             return kvctl_interrupt_code();
         }
-        if (kvctl_now_ms() >= end_ms) {
+        if (trouble && trouble->replays) {
+            kvctl_wait_advance(&restart->wait);
+        } else if (trouble) {
+            kvctl_wait_follow_members(&restart->wait);
+        }
+        if (may_give_up && kvctl_wait_gives_up(&restart->wait)) {
             return refuse(restart,
                           trouble ? trouble : node,
                           trouble ? trouble->trouble : "has not been restarted in time");
@@ -362,6 +374,7 @@ int kvctl_run_cluster_restart(struct kvctl *kvctl)
     if (code == KVCTL_OK) {
         code = restart_all(&restart);
     }
+    kvctl_wait_end(&restart.wait);
     if (code == KVCTL_OK && kvctl->args.format == KVCTL_TEXT) {
         fprintf(kvctl->out, "all %zu nodes have restarted\n", restart.n_nodes);
     }

@@ -1,9 +1,9 @@
 /* kvctl snapshot save: the copy of a store, as a node streams it, into a file. */
 #include "client/kvctl/admin/save.h"
 #include "client/kvctl/admin/admin.h"
+#include "client/kvctl/admin/wait.h"
 #include "client/kvctl/cli/file.h"
 #include "client/kvctl/cli/login.h"
-#include "client/kvctl/cli/progress.h"
 #include "client/kvctl/config/config.h"
 #include "common/limits.h"
 #include "common/write_out.h"
@@ -23,13 +23,11 @@
 #include <xxhash.h>
 
 enum {
-    HEAD_BYTES = 64,      /* which name a copy (kv.proto, BackupResume) */
-    HASH_BYTES = 8,       /* at its end */
-    DEADLINE_MS = 600000, /* of one request; a copy that takes longer is resumed */
-    SILENT_MS = 10000,    /* of a connection that has begun to send */
-    LOST_MAX_MS = 30000,  /* without a byte, until it is given up */
-    RESUME_MS = 200,      /* between two tries */
-    COPIES_MAX = 3,       /* begun, when the node does not have the former one any more */
+    HEAD_BYTES = 64,     /* which name a copy (kv.proto, BackupResume) */
+    HASH_BYTES = 8,      /* at its end */
+    LOST_MAX_MS = 30000, /* without a byte: then a copy that was cut off is not resumed */
+    RESUME_MS = 200,     /* between two tries */
+    COPIES_MAX = 3,      /* begun, when the node does not have the former one any more */
     CLUSTER_OFFSET = 16,
     TERM_OFFSET = 40,
     CRC_OFFSET = 60,   /* of the head, which no other file has */
@@ -45,7 +43,7 @@ struct save {
     uint8_t tail[HASH_BYTES];
     uint64_t offset; /* received and written */
     uint64_t total;  /* 0: not known yet */
-    struct kvctl_progress progress;
+    struct kvctl_wait wait;
     int64_t heard_ms;
     /* One request. */
     uv_loop_t loop;
@@ -53,7 +51,6 @@ struct save {
     struct kv_async *async;
     char endpoint[280]; /* that streams it; "": any */
     uint64_t request_id;
-    uint64_t asked_offset;
     struct kv_error error;
     int status;
 };
@@ -122,10 +119,7 @@ static int take_piece(struct save *save, const Kv__BackupPiece *piece)
     }
     save->offset = end;
     save->heard_ms = kvctl_now_ms();
-    save->progress.total = save->total / KV_MIB;
-    save->progress.done_bytes = save->offset;
-    save->progress.total_bytes = save->total;
-    kvctl_progress_tell(&save->progress, save->offset / KV_MIB);
+    kvctl_wait_note(&save->wait, "MiB saved", save->offset, save->total);
     return 0;
 }
 
@@ -173,15 +167,13 @@ static void on_look(uv_timer_t *timer)
 {
     struct save *save = timer->data;
 
-    /* Also while the node prepares the backup, and sends nothing. */
-    kvctl_progress_tell(&save->progress, save->offset / KV_MIB);
     if (kvctl_interrupted()) {
         save->status = kv_error_set(&save->error, KV_CLOSED, "interrupted");
         end(save);
-    } else if (save->asked_offset < save->offset && kvctl_now_ms() - save->heard_ms > SILENT_MS) {
-        /* It has begun to send, so nothing keeps it but the network, or its death. */
-        save->status = kv_error_set(&save->error, KV_CLOSED, "node %s is silent", save->endpoint);
-        end(save);
+    } else if (save->offset == 0) {
+        kvctl_wait_show_node(&save->wait, kv_async_endpoint(save->async));
+    } else {
+        kvctl_wait_note(&save->wait, "MiB saved", save->offset, save->total);
     }
 }
 
@@ -209,18 +201,14 @@ fill_request(struct save *save, Kv__Request *request, Kv__Backup *backup, Kv__Ba
 /* Asks for what is missing. 0: all is there; else save->error says why it has ended. */
 static int ask(struct save *save)
 {
-    const struct kvctl_args *args = &save->kvctl->args;
     const struct kv_client_options options = kvctl_client_options(
         save->kvctl, save->endpoint[0] ? save->endpoint : save->kvctl->endpoints);
-    const struct kv_call_options call = {.deadline_ms = args->numbers[KVCTL_TIMEOUT]
-                                                            ? (unsigned)args->numbers[KVCTL_TIMEOUT]
-                                                            : DEADLINE_MS};
+    const struct kv_call_options call = {.deadline_ms = kvctl_wait_deadline_ms(&save->wait)};
     Kv__Request request;
     Kv__Backup backup;
     Kv__BackupResume resume;
 
     save->status = 0;
-    save->asked_offset = save->offset;
     if (uv_loop_init(&save->loop) != 0) {
         return kv_error_set(&save->error, KV_IO, "cannot create an event loop");
     }
@@ -292,11 +280,16 @@ static int copy(struct save *save)
     while ((status = ask(save)) != 0 && !kvctl_interrupted()) {
         const bool is_silent = kvctl_now_ms() - save->heard_ms > LOST_MAX_MS;
 
+        if (save->offset == 0 && kvctl_wait_asks_again(&save->wait, status)) {
+            continue;
+        }
+        /* --timeout limits each request. */
+        kvctl_wait_renew(&save->wait);
         if (may_resume && save->offset > 0 && is_lost(status) && !is_silent) {
             uv_sleep(RESUME_MS);
             continue;
         }
-        if (save->offset == 0 || n_copies++ == COPIES_MAX ||
+        if (save->offset == 0 || n_copies++ == COPIES_MAX || (status == KV_DEADLINE && is_silent) ||
             !(status == KV_NOT_FOUND || is_lost(status)) || !begin_again(save)) {
             return status;
         }
@@ -414,9 +407,9 @@ int kvctl_save_unreported(struct kvctl *kvctl, const char *argument, struct kvct
     }
     if (status == 0) {
         kvctl_interrupts_begin();
-        kvctl_progress_begin(&save.progress, kvctl, "MiB saved");
+        kvctl_wait_begin(&save.wait, kvctl);
         status = copy(&save);
-        kvctl_progress_end(&save.progress);
+        kvctl_wait_end(&save.wait);
         code = kvctl_interrupted() ? kvctl_interrupt_code() : KVCTL_OK;
         kvctl_interrupts_end();
     }
@@ -464,7 +457,8 @@ static int find_other_shards(struct kvctl *kvctl, bool *ret_has_others)
     struct kv_error error;
     int code = kvctl_open(kvctl, kvctl->endpoints, &client);
 
-    options.deadline_ms = kvctl->args.numbers[KVCTL_TIMEOUT] ? options.deadline_ms : DEADLINE_MS;
+    options.deadline_ms =
+        kvctl->args.numbers[KVCTL_TIMEOUT] ? options.deadline_ms : KV_DEADLINE_MAX_MS;
     /* A node that has lost its directory answers no read, and a backup is its last rescue. */
     if (code == KVCTL_OK && kvctl_ask_shard(client, &options, &reply, &error) != 0 &&
         error.status != KV_UNSUPPORTED && kv_status_retry(error.status) != KV_RETRY_FATAL) {

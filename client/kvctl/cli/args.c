@@ -522,7 +522,7 @@ static int check(struct parser *parser)
             return refuse_option(parser, option);
         }
     }
-    if (args->numbers[KVCTL_TIMEOUT] > KV_DEADLINE_MAX_MS && !command->waits) {
+    if (args->numbers[KVCTL_TIMEOUT] > KV_DEADLINE_MAX_MS && !command->waits && !command->lasts) {
         kv_error_set(parser->error,
                      KV_INVALID,
                      "--timeout must be at most %um, not \"%.100s\"",

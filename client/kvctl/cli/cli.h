@@ -49,6 +49,7 @@ struct kvctl_command {
     bool opens;                          /* opens its client itself */
     bool session; /* needs a session in the cluster: it waits, is many commands, or a large one */
     bool waits;   /* --timeout is how long it waits for its turn, not for an answer */
+    bool lasts;   /* its work grows with the data, so --timeout has no maximum */
     bool stays;   /* until it is told to end: through the loss of nodes, too */
     const char *columns; /* titles for --output table, with tabs between them; NULL: no table */
     const char *screen_columns; /* those on a terminal, if they differ */

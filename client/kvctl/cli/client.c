@@ -1,6 +1,7 @@
 /* The client of libkv as all commands use it. */
 #include "client/kvctl/cli/login.h"
 #include "client/lib/blocking.h"
+#include "common/limits.h"
 
 enum { TIMEOUT_DEFAULT_MS = 5000 };
 
@@ -9,6 +10,7 @@ struct kv_call_options kvctl_call_options(const struct kvctl *kvctl)
     int64_t timeout_ms = kvctl->args.numbers[KVCTL_TIMEOUT];
     bool waits = kvctl->args.command && kvctl->args.command->waits;
 
+    timeout_ms = timeout_ms < KV_DEADLINE_MAX_MS ? timeout_ms : KV_DEADLINE_MAX_MS;
     return (struct kv_call_options){
         .deadline_ms = timeout_ms && !waits ? (unsigned)timeout_ms : TIMEOUT_DEFAULT_MS,
         .serializable = kvctl->args.set[KVCTL_SERIALIZABLE],

@@ -12,6 +12,7 @@ enum {
     COUNT_DEADLINE_MS = 500, /* the work waits for the count, and can do without it */
     LINE_BYTES = 160,
     PART_BYTES = 48,
+    BAR_CELLS = 16,
 };
 
 static bool is_terminal(FILE *file)
@@ -46,16 +47,16 @@ static double share_done(const struct kvctl_progress *progress, uint64_t n)
     return done < total ? (double)done / (double)total : 1;
 }
 
-static void format_left(double left_ms, char *text, size_t size)
+static void format_time(double ms, char *text, size_t size)
 {
-    const uint64_t s = (uint64_t)(left_ms + 999) / 1000;
+    const uint64_t s = (uint64_t)(ms + 999) / 1000;
 
     if (s >= 3600) {
-        kv_format(text, size, ", %" PRIu64 "h%02" PRIu64 "m left", s / 3600, s / 60 % 60);
+        kv_format(text, size, "%" PRIu64 "h%02" PRIu64 "m", s / 3600, s / 60 % 60);
     } else if (s >= 60) {
-        kv_format(text, size, ", %" PRIu64 "m%02" PRIu64 "s left", s / 60, s % 60);
+        kv_format(text, size, "%" PRIu64 "m%02" PRIu64 "s", s / 60, s % 60);
     } else {
-        kv_format(text, size, ", %" PRIu64 "s left", s);
+        kv_format(text, size, "%" PRIu64 "s", s);
     }
 }
 
@@ -63,9 +64,13 @@ void kvctl_progress_format(
     const struct kvctl_progress *progress, uint64_t n, int64_t elapsed_ms, char *text, size_t size)
 {
     const double share = share_done(progress, n);
-    const double rate = (double)n * 1000 / (double)elapsed_ms;
+    const double share_since = n > progress->first && progress->first > 0
+                                   ? share * (double)(n - progress->first) / (double)n
+                                   : share;
+    const double rate = (double)(n - progress->first) * 1000 / (double)elapsed_ms;
     char total[PART_BYTES] = "";
     char percent[PART_BYTES] = "";
+    char time[PART_BYTES];
     char left[PART_BYTES] = "";
 
     if (progress->total > 0 && progress->total >= n) {
@@ -74,8 +79,21 @@ void kvctl_progress_format(
     if (share >= 0) {
         kv_format(percent, sizeof percent, " (%d %%)", (int)(share * 100));
     }
-    if (share > 0) {
-        format_left((double)elapsed_ms * (1 - share) / share, left, sizeof left);
+    if (progress->still_ms > 0) {
+        format_time((double)progress->still_ms, time, sizeof time);
+        kv_format(text,
+                  size,
+                  "%" PRIu64 "%s %s%s, no progress for %s",
+                  n,
+                  total,
+                  progress->what,
+                  percent,
+                  time);
+        return;
+    }
+    if (share > 0 && (progress->first == 0 || n > progress->first)) {
+        format_time((double)elapsed_ms * (1 - share) / share_since, time, sizeof time);
+        kv_format(left, sizeof left, ", %s left", time);
     }
     kv_format(text,
               size,
@@ -107,8 +125,10 @@ static void count_range(struct kvctl_progress *progress, uint64_t n)
 static void show(struct kvctl_progress *progress, uint64_t n, int64_t elapsed_ms)
 {
     FILE *err = progress->kvctl->err;
-    struct winsize window;
+    const double share = share_done(progress, n);
+    struct winsize window = {0};
     char text[LINE_BYTES];
+    char bar[sizeof "[] " + BAR_CELLS] = "";
 
     kvctl_progress_format(progress, n, elapsed_ms, text, sizeof text);
     /* A line that wraps cannot be overwritten. */
@@ -116,7 +136,11 @@ static void show(struct kvctl_progress *progress, uint64_t n, int64_t elapsed_ms
         window.ws_col <= sizeof text) {
         text[window.ws_col - 1] = '\0';
     }
-    fprintf(err, "\r%s\033[K", text);
+    if (share >= 0 && (window.ws_col == 0 || strlen(text) + sizeof bar <= window.ws_col)) {
+        kv_format(bar, sizeof bar, "[%*s] ", BAR_CELLS, "");
+        memset(bar + 1, '#', (size_t)(share * BAR_CELLS));
+    }
+    fprintf(err, "\r%s%s\033[K", bar, text);
     fflush(err);
     progress->shown = true;
 }

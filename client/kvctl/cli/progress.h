@@ -1,6 +1,6 @@
-/* The progress of a long command, with its rate and the time left: one line of the terminal that is
- * erased at the end. Nothing is written during the first second, or unless standard error is a
- * terminal. */
+/* The progress of a long command, with a bar, its rate and the time left: one line of the terminal
+ * that is erased at the end. Nothing is written during the first second, or unless standard error
+ * is a terminal. */
 #ifndef KV_KVCTL_PROGRESS_H
 #define KV_KVCTL_PROGRESS_H
 
@@ -14,6 +14,8 @@ struct kvctl_progress {
     uint64_t done_bytes, total_bytes;  /* if bytes predict the time better */
     const struct kv_range_spec *range; /* borrowed; its keys are the total, counted when needed */
     bool range_shrinks;                /* the keys that are done are no longer in the range */
+    uint64_t first;                    /* units that were done before begin_ms */
+    int64_t still_ms;                  /* without progress: shown in place of the rate, unless 0 */
 
     int64_t begin_ms;
     int64_t next_ms; /* when to write; 0: never */

@@ -582,7 +582,8 @@ int kv_session_submit(struct kv_session *session,
         return KV_CLOSED;
     }
     if (original->command_case == KV__REQUEST__COMMAND__NOT_SET ||
-        (options && options->deadline_ms > KV_DEADLINE_MAX_MS) ||
+        (options && options->deadline_ms > KV_DEADLINE_MAX_MS &&
+         !(kv_command_flags(original) & KV_LASTS)) ||
         shard > (session->is_direct ? 0 : KV_SHARDS_MAX)) {
         return KV_INVALID;
     }
@@ -592,7 +593,8 @@ int kv_session_submit(struct kv_session *session,
         return status;
     }
     if (options && options->deadline_ms > 0) {
-        deadline_ns = options->deadline_ms * KV_NS_PER_MS;
+        request->is_open = options->deadline_ms == KV_DEADLINE_OPEN_MS;
+        deadline_ns = (request->is_open ? KV_DEADLINE_MAX_MS : options->deadline_ms) * KV_NS_PER_MS;
     }
     request->deadline_ns = request->endless ? UINT64_MAX : now_ns + deadline_ns;
     request->item_fn = item_fn;
@@ -690,6 +692,10 @@ void kv_session_on_timer(struct kv_session *session, uint64_t now_ns)
 
         if (!request) {
             continue;
+        }
+        if (now_ns >= request->deadline_ns && request->is_open &&
+            request->state == KV_REQUEST_SENT) {
+            request->deadline_ns = UINT64_MAX;
         }
         if (now_ns >= request->deadline_ns) {
             end_late(session, now_ns, request);

@@ -78,6 +78,9 @@ void kv_session_again(struct kv_session *session,
 {
     kv_request_note(session, request, status, reason);
     kv_request_list_remove(request);
+    if (request->is_open && request->deadline_ns == UINT64_MAX) {
+        request->deadline_ns = now_ns; /* that was the last try */
+    }
     request->retry_at_ns = now_ns;
     if (wait) {
         request->retry_at_ns += kv_session_backoff_ns(

@@ -148,6 +148,7 @@ bool kv_endpoint_send(struct kv_session *session,
     size_t size;
 
     left_ms -= early_ms < DEADLINE_EARLY_MS_MAX ? early_ms : DEADLINE_EARLY_MS_MAX;
+    left_ms = request->is_open ? KV_DEADLINE_OPEN_MS : left_ms;
     frame = reserve(endpoint, KV_FRAME_HEADER_BYTES + FRAME_FIELDS_BYTES_MAX + request->body_size);
     if (!frame) {
         return false;

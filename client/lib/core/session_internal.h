@@ -36,20 +36,21 @@ struct kv_request {
     bool maybe_done;    /* a write that was sent and had no clear answer */
     bool is_tried_once; /* the caller sends it again itself, in the order of its requests */
     bool had_items;
-    bool may_repeat;     /* the caller said so, or it is no write */
-    bool once;           /* carries a stamp, and may be sent again for that */
-    bool internal;       /* no caller's */
-    bool waits;          /* a pop that the cluster lets wait */
-    bool renews;         /* a renewal of leases, which the leader answers late */
-    bool lasts;          /* long work of the node itself, such as a snapshot */
-    bool is_stopped;     /* its caller is about to go; the cluster has been told */
-    bool endless;        /* a watch or subscription: no deadline, and in its endpoint's streams */
-    bool held;           /* its credit is kept back */
-    bool is_of_one_slot; /* kv_call_options.one_slot */
-    bool is_login;       /* a Login of the caller's */
-    bool is_move_write;  /* its slots may be fenced, so it does not wait for space */
-    bool is_secret;      /* its body is cleansed */
-    bool is_changing;    /* it has been sent, and changes the client's own password */
+    bool may_repeat; /* the caller said so, or it is no write */
+    bool once;       /* carries a stamp, and may be sent again for that */
+    bool internal;   /* no caller's */
+    bool waits;      /* a pop that the cluster lets wait */
+    bool renews;     /* a renewal of leases, which the leader answers late */
+    bool lasts;      /* long work of the node itself, such as a snapshot */
+    bool is_open;    /* KV_DEADLINE_OPEN_MS: the deadline ends its tries, but not one in progress */
+    bool is_stopped; /* its caller is about to go; the cluster has been told */
+    bool endless;    /* a watch or subscription: no deadline, and in its endpoint's streams */
+    bool held;       /* its credit is kept back */
+    bool is_of_one_slot;      /* kv_call_options.one_slot */
+    bool is_login;            /* a Login of the caller's */
+    bool is_move_write;       /* its slots may be fenced, so it does not wait for space */
+    bool is_secret;           /* its body is cleansed */
+    bool is_changing;         /* it has been sent, and changes the client's own password */
     size_t new_password_size; /* of that password, which follows the body */
     uint64_t login_serial;    /* of the connection at the last send */
     /* kv_session_login.serial at its first UNAUTHENTICATED; 0: it had none. A try without an answer

@@ -1962,7 +1962,7 @@ class LoginResult(_message.Message):
     def __init__(self, user: _Optional[str] = ..., token: _Optional[bytes] = ..., token_ttl_ms: _Optional[int] = ..., access_key_id: _Optional[str] = ..., secret_access_key: _Optional[bytes] = ...) -> None: ...
 
 class Member(_message.Message):
-    __slots__ = ["client_address", "leader", "match_index", "node_id", "peer_address", "reachable", "role"]
+    __slots__ = ["client_address", "leader", "match_index", "node_id", "peer_address", "reachable", "role", "snapshot_progress"]
     CLIENT_ADDRESS_FIELD_NUMBER: _ClassVar[int]
     LEADER_FIELD_NUMBER: _ClassVar[int]
     MATCH_INDEX_FIELD_NUMBER: _ClassVar[int]
@@ -1970,6 +1970,7 @@ class Member(_message.Message):
     PEER_ADDRESS_FIELD_NUMBER: _ClassVar[int]
     REACHABLE_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOT_PROGRESS_FIELD_NUMBER: _ClassVar[int]
     client_address: str
     leader: bool
     match_index: int
@@ -1977,7 +1978,8 @@ class Member(_message.Message):
     peer_address: str
     reachable: bool
     role: str
-    def __init__(self, node_id: _Optional[int] = ..., peer_address: _Optional[str] = ..., client_address: _Optional[str] = ..., role: _Optional[str] = ..., leader: _Optional[bool] = ..., reachable: _Optional[bool] = ..., match_index: _Optional[int] = ...) -> None: ...
+    snapshot_progress: SnapshotProgress
+    def __init__(self, node_id: _Optional[int] = ..., peer_address: _Optional[str] = ..., client_address: _Optional[str] = ..., role: _Optional[str] = ..., leader: _Optional[bool] = ..., reachable: _Optional[bool] = ..., match_index: _Optional[int] = ..., snapshot_progress: _Optional[_Union[SnapshotProgress, _Mapping]] = ...) -> None: ...
 
 class MemberAdd(_message.Message):
     __slots__ = ["nonce", "peer_address", "replaces", "stay"]
@@ -3555,6 +3557,16 @@ class SnapshotNowResult(_message.Message):
     index: int
     def __init__(self, index: _Optional[int] = ..., bytes: _Optional[int] = ...) -> None: ...
 
+class SnapshotProgress(_message.Message):
+    __slots__ = ["done_bytes", "phase", "total_bytes"]
+    DONE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    PHASE_FIELD_NUMBER: _ClassVar[int]
+    TOTAL_BYTES_FIELD_NUMBER: _ClassVar[int]
+    done_bytes: int
+    phase: str
+    total_bytes: int
+    def __init__(self, phase: _Optional[str] = ..., done_bytes: _Optional[int] = ..., total_bytes: _Optional[int] = ...) -> None: ...
+
 class Sort(_message.Message):
     __slots__ = ["alpha", "at_revision", "by", "descending", "get", "key", "limit", "offset", "store", "unsorted"]
     ALPHA_FIELD_NUMBER: _ClassVar[int]
@@ -3620,7 +3632,7 @@ class Status(_message.Message):
     def __init__(self) -> None: ...
 
 class StatusResult(_message.Message):
-    __slots__ = ["active_machine_version", "applied_index", "auth_mode", "cache_keys", "cluster_id", "cluster_time_ms", "commit_index", "connections", "data_bytes", "data_limit_bytes", "data_room_bytes", "evictions", "expiring_keys", "history_bytes", "keys", "last_index", "latency_bounds_us", "latency_counts", "leader_address", "leader_id", "leased_keys", "leases", "machine_version", "memory", "memory_limit_bytes", "node_id", "oldest_revision", "requests", "resident_bytes", "revision", "role", "session_bytes", "sessions", "shard", "shard_mode", "slow_turns", "slowest_turn_cause", "slowest_turn_us", "snapshot_bytes", "snapshot_fetch_bytes", "snapshot_fetch_index", "snapshot_index", "state", "subscription_bytes", "term", "tls_expires_at_ms", "tls_lifetime_ms", "topic_bytes", "topic_messages", "topic_subscriptions", "topics", "upgrade_waits", "uptime_ms", "used_bytes", "version", "wal_bytes", "warnings", "watches", "watches_behind"]
+    __slots__ = ["active_machine_version", "applied_index", "auth_mode", "cache_keys", "cluster_id", "cluster_time_ms", "commit_index", "connections", "data_bytes", "data_limit_bytes", "data_room_bytes", "evictions", "expiring_keys", "history_bytes", "keys", "last_index", "latency_bounds_us", "latency_counts", "leader_address", "leader_id", "leased_keys", "leases", "machine_version", "memory", "memory_limit_bytes", "node_id", "oldest_revision", "requests", "resident_bytes", "revision", "role", "session_bytes", "sessions", "shard", "shard_mode", "slow_turns", "slowest_turn_cause", "slowest_turn_us", "snapshot_bytes", "snapshot_fetch_bytes", "snapshot_fetch_index", "snapshot_index", "snapshot_progress", "state", "subscription_bytes", "term", "tls_expires_at_ms", "tls_lifetime_ms", "topic_bytes", "topic_messages", "topic_subscriptions", "topics", "upgrade_waits", "uptime_ms", "used_bytes", "version", "wal_bytes", "warnings", "watches", "watches_behind"]
     ACTIVE_MACHINE_VERSION_FIELD_NUMBER: _ClassVar[int]
     APPLIED_INDEX_FIELD_NUMBER: _ClassVar[int]
     AUTH_MODE_FIELD_NUMBER: _ClassVar[int]
@@ -3663,6 +3675,7 @@ class StatusResult(_message.Message):
     SNAPSHOT_FETCH_BYTES_FIELD_NUMBER: _ClassVar[int]
     SNAPSHOT_FETCH_INDEX_FIELD_NUMBER: _ClassVar[int]
     SNAPSHOT_INDEX_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOT_PROGRESS_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     SUBSCRIPTION_BYTES_FIELD_NUMBER: _ClassVar[int]
     TERM_FIELD_NUMBER: _ClassVar[int]
@@ -3722,6 +3735,7 @@ class StatusResult(_message.Message):
     snapshot_fetch_bytes: int
     snapshot_fetch_index: int
     snapshot_index: int
+    snapshot_progress: SnapshotProgress
     state: str
     subscription_bytes: int
     term: int
@@ -3739,7 +3753,7 @@ class StatusResult(_message.Message):
     warnings: _containers.RepeatedScalarFieldContainer[str]
     watches: int
     watches_behind: int
-    def __init__(self, cluster_id: _Optional[int] = ..., node_id: _Optional[int] = ..., version: _Optional[str] = ..., role: _Optional[str] = ..., leader_id: _Optional[int] = ..., leader_address: _Optional[str] = ..., term: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., last_index: _Optional[int] = ..., revision: _Optional[int] = ..., keys: _Optional[int] = ..., data_bytes: _Optional[int] = ..., cluster_time_ms: _Optional[int] = ..., machine_version: _Optional[int] = ..., uptime_ms: _Optional[int] = ..., oldest_revision: _Optional[int] = ..., connections: _Optional[int] = ..., wal_bytes: _Optional[int] = ..., state: _Optional[str] = ..., snapshot_index: _Optional[int] = ..., snapshot_bytes: _Optional[int] = ..., snapshot_fetch_index: _Optional[int] = ..., snapshot_fetch_bytes: _Optional[int] = ..., history_bytes: _Optional[int] = ..., data_limit_bytes: _Optional[int] = ..., used_bytes: _Optional[int] = ..., sessions: _Optional[int] = ..., session_bytes: _Optional[int] = ..., leases: _Optional[int] = ..., leased_keys: _Optional[int] = ..., expiring_keys: _Optional[int] = ..., topics: _Optional[int] = ..., topic_messages: _Optional[int] = ..., topic_bytes: _Optional[int] = ..., topic_subscriptions: _Optional[int] = ..., watches: _Optional[int] = ..., watches_behind: _Optional[int] = ..., subscription_bytes: _Optional[int] = ..., requests: _Optional[int] = ..., latency_counts: _Optional[_Iterable[int]] = ..., latency_bounds_us: _Optional[_Iterable[int]] = ..., active_machine_version: _Optional[int] = ..., upgrade_waits: _Optional[str] = ..., slow_turns: _Optional[int] = ..., slowest_turn_us: _Optional[int] = ..., slowest_turn_cause: _Optional[str] = ..., auth_mode: _Optional[_Union[AuthMode, str]] = ..., tls_expires_at_ms: _Optional[int] = ..., tls_lifetime_ms: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., cache_keys: _Optional[int] = ..., evictions: _Optional[int] = ..., memory_limit_bytes: _Optional[int] = ..., resident_bytes: _Optional[int] = ..., memory: _Optional[_Iterable[_Union[MemoryPart, _Mapping]]] = ..., data_room_bytes: _Optional[int] = ..., shard_mode: _Optional[_Union[ShardMode, str]] = ..., shard: _Optional[int] = ...) -> None: ...
+    def __init__(self, cluster_id: _Optional[int] = ..., node_id: _Optional[int] = ..., version: _Optional[str] = ..., role: _Optional[str] = ..., leader_id: _Optional[int] = ..., leader_address: _Optional[str] = ..., term: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., last_index: _Optional[int] = ..., revision: _Optional[int] = ..., keys: _Optional[int] = ..., data_bytes: _Optional[int] = ..., cluster_time_ms: _Optional[int] = ..., machine_version: _Optional[int] = ..., uptime_ms: _Optional[int] = ..., oldest_revision: _Optional[int] = ..., connections: _Optional[int] = ..., wal_bytes: _Optional[int] = ..., state: _Optional[str] = ..., snapshot_index: _Optional[int] = ..., snapshot_bytes: _Optional[int] = ..., snapshot_fetch_index: _Optional[int] = ..., snapshot_fetch_bytes: _Optional[int] = ..., history_bytes: _Optional[int] = ..., data_limit_bytes: _Optional[int] = ..., used_bytes: _Optional[int] = ..., sessions: _Optional[int] = ..., session_bytes: _Optional[int] = ..., leases: _Optional[int] = ..., leased_keys: _Optional[int] = ..., expiring_keys: _Optional[int] = ..., topics: _Optional[int] = ..., topic_messages: _Optional[int] = ..., topic_bytes: _Optional[int] = ..., topic_subscriptions: _Optional[int] = ..., watches: _Optional[int] = ..., watches_behind: _Optional[int] = ..., subscription_bytes: _Optional[int] = ..., requests: _Optional[int] = ..., latency_counts: _Optional[_Iterable[int]] = ..., latency_bounds_us: _Optional[_Iterable[int]] = ..., active_machine_version: _Optional[int] = ..., upgrade_waits: _Optional[str] = ..., slow_turns: _Optional[int] = ..., slowest_turn_us: _Optional[int] = ..., slowest_turn_cause: _Optional[str] = ..., auth_mode: _Optional[_Union[AuthMode, str]] = ..., tls_expires_at_ms: _Optional[int] = ..., tls_lifetime_ms: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., cache_keys: _Optional[int] = ..., evictions: _Optional[int] = ..., memory_limit_bytes: _Optional[int] = ..., resident_bytes: _Optional[int] = ..., memory: _Optional[_Iterable[_Union[MemoryPart, _Mapping]]] = ..., data_room_bytes: _Optional[int] = ..., shard_mode: _Optional[_Union[ShardMode, str]] = ..., shard: _Optional[int] = ..., snapshot_progress: _Optional[_Union[SnapshotProgress, _Mapping]] = ...) -> None: ...
 
 class StrLen(_message.Message):
     __slots__ = ["at_revision", "digest", "key"]

@@ -507,7 +507,7 @@ void kv_redis_translate_lastsave(struct kv_redis_call *call)
 void kv_redis_translate_save(struct kv_redis_call *call)
 {
     if (kv_redis_ask(call, KV__REQUEST__COMMAND_SNAPSHOT_NOW, &kv__snapshot_now__descriptor)) {
-        call->request->deadline_ms = kv_redis_is(call, 0, "save") ? KV_DEADLINE_MAX_MS : 1;
+        call->request->deadline_ms = kv_redis_is(call, 0, "save") ? KV_DEADLINE_OPEN_MS : 1;
     }
 }
 

@@ -255,7 +255,8 @@ static int hand_over(struct submission *submission)
     if (needs_room) {
         request->op.listener = &rpc->room->listener;
     }
-    if (!is_stream && decoded->request->deadline_ms == 0) {
+    /* Until it has begun, work with an open deadline waits no longer than other commands. */
+    if (decoded->request->deadline_ms == (is_stream ? KV_DEADLINE_OPEN_MS : 0)) {
         request->op.deadline_ns = deadline_ns(rpc, conn->thread->now_ns);
     }
     rpc->n_holders++;

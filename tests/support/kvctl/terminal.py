@@ -13,6 +13,8 @@ class Terminal:
     """A program, by default an interactive bash: what is typed, and what the screen shows from
     then on."""
 
+    patience_s = PATIENCE_S
+
     def __init__(self, endpoints, folder, *command):
         self.pid, self.fd = pty.fork()
         if self.pid == 0:
@@ -36,7 +38,7 @@ class Terminal:
     def shows(self, pattern):
         """Waits for the pattern, and forgets all up to its end."""
         while not (found := re.search(pattern, self.screen)):
-            assert select.select([self.fd], [], [], PATIENCE_S)[0], (pattern, self.screen)
+            assert select.select([self.fd], [], [], self.patience_s)[0], (pattern, self.screen)
             self.screen += os.read(self.fd, 65536).decode(errors="replace").replace("\r\n", "\n")
         before, self.screen = self.screen[:found.end()], self.screen[found.end():]
         self.has_prompted |= "READY> " in before

@@ -239,6 +239,8 @@ static void checks_and_pieces_end_with_the_node(void **state)
 
 static void a_load_waits_while_memory_is_freed(void **state)
 {
+    const Kv__PeerMessage *told;
+
     (void)state;
     make_snapshot(50, 2);
     offer(2);
@@ -249,6 +251,11 @@ static void a_load_waits_while_memory_is_freed(void **state)
         assert_true(replica_rig_work(&rig));
     }
     assert_int_equal(rig.replica->snapshots.n_installed, 0);
+    /* The sender hears how far the load is. */
+    replica_rig_wait(&rig, KV_SNAPSHOT_FETCH_TIMEOUT_MS);
+    told = replica_rig_sent(&rig, 2, KV__PEER_MESSAGE__BODY_SNAPSHOT_FETCH);
+    assert_in_range(told->snapshot_fetch->loaded_bytes, 1, file.size);
+    assert_string_equal(kv_replica_snapshot_progress(rig.replica, 1).phase, "loaded");
     rig.is_making_room = false;
     replica_rig_settle(&rig);
     assert_int_equal(rig.replica->snapshots.n_installed, 1);

@@ -162,7 +162,7 @@ spec:
             {{- if .Values.sentinel }}
             - {name: sentinel, containerPort: 26379}
             {{- end }}
-          # Half an hour to load the data, or to wait for a join.
+          # It also passes while the node loads or fetches its data, however long that takes.
           startupProbe:
             httpGet: {path: /livez, port: http}
             periodSeconds: 2

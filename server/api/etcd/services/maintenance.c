@@ -228,6 +228,7 @@ static void snapshot_message(struct kv_net_call *call, const ProtobufCMessage *m
     backup.credit = 1; /* one piece */
     command.command_case = KV__REQUEST__COMMAND_BACKUP;
     command.backup = &backup;
+    command.deadline_ms = KV_DEADLINE_OPEN_MS;
     kv_call_submit(call, 0, &command);
 }
 

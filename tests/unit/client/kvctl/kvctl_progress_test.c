@@ -38,11 +38,29 @@ static void test_the_start_and_a_total_that_was_too_small(void **state)
         (struct kvctl_progress){.total = 10}, 20, 1000, "20 keys read (100 %), 20 keys/s, 0s left");
 }
 
+static void test_work_that_began_before_and_work_that_stands(void **state)
+{
+    (void)state;
+    expect((struct kvctl_progress){.total = 100, .first = 40},
+           50,
+           2000,
+           "50 of 100 keys read (50 %), 5.0 keys/s, 10s left");
+    expect((struct kvctl_progress){.total = 100, .first = 40},
+           40,
+           1,
+           "40 of 100 keys read (40 %), 0.0 keys/s");
+    expect((struct kvctl_progress){.total = 100, .still_ms = 75000},
+           50,
+           90000,
+           "50 of 100 keys read (50 %), no progress for 1m15s");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_time_left_needs_a_total),
         cmocka_unit_test(test_the_start_and_a_total_that_was_too_small),
+        cmocka_unit_test(test_work_that_began_before_and_work_that_stands),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

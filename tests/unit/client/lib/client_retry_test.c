@@ -100,6 +100,48 @@ static void test_a_refused_snapshot_is_not_asked_for_again(void **state)
     play_close(play);
 }
 
+static void answer_probe(struct play *play)
+{
+    Kv__Request *request;
+    struct kv_buf body;
+
+    kv_buf_init(&body, KV_REQUEST_BYTES_MAX);
+    assert_int_equal(take_frame(play, A, &body), KV_FRAME_REQUEST);
+    request = kv__request__unpack(NULL, body.size, body.data);
+    assert_int_equal(request->command_case, KV__REQUEST__COMMAND_STATUS);
+    answer(play, A, request->id, KV__CODE__OK);
+    kv__request__free_unpacked(request, NULL);
+    kv_buf_deinit(&body);
+}
+
+/* Without the second case, a backup of a cluster without a leader would never end. */
+static void test_an_open_deadline_ends_only_the_tries(void **state)
+{
+    const struct kv_call_options options = {.deadline_ms = KV_DEADLINE_OPEN_MS};
+    const Kv__Code codes[] = {KV__CODE__OK, KV__CODE__NO_LEADER};
+
+    (void)state;
+    for (size_t i = 0; i < 2; i++) {
+        struct play *play = play_open("a");
+        struct end end = {0};
+        uint64_t id;
+
+        submit_with(play, KV__REQUEST__COMMAND_SNAPSHOT_NOW, options, &end);
+        accept_at(play, A);
+        id = take_request(play, A, KV__REQUEST__COMMAND_SNAPSHOT_NOW);
+        for (unsigned ms = 0; ms < 3 * KV_DEADLINE_MAX_MS; ms += KV_CLIENT_IDLE_MS) {
+            pass(play, KV_CLIENT_IDLE_MS);
+            answer_probe(play);
+        }
+        assert_int_equal(end.calls, 0);
+        answer(play, A, id, codes[i]);
+        pass(play, 1);
+        assert_int_equal(end.calls, 1);
+        assert_int_equal(end.status, -(int)codes[i]);
+        play_close(play);
+    }
+}
+
 static void test_not_leader_goes_to_the_hint_at_once(void **state)
 {
     struct play *play = play_open("a,b");
@@ -324,6 +366,7 @@ int main(void)
         cmocka_unit_test(test_later_codes_of_the_thirties_go_elsewhere),
         cmocka_unit_test(test_a_slow_last_try_does_not_hide_many_refusals),
         cmocka_unit_test(test_a_refused_snapshot_is_not_asked_for_again),
+        cmocka_unit_test(test_an_open_deadline_ends_only_the_tries),
         cmocka_unit_test(test_not_leader_goes_to_the_hint_at_once),
         cmocka_unit_test(test_a_node_that_is_not_to_be_trusted_is_left),
         cmocka_unit_test(test_nobody_is_to_be_trusted),

@@ -90,6 +90,26 @@ static void the_next_fetch_knows_of_a_slow_network(void **state)
     assert_null(asked());
 }
 
+static void the_own_disk_may_be_slow(void **state)
+{
+    const struct kv_fetch *fetch = &rig.replica->snapshots.fetch;
+
+    (void)state;
+    for (uint64_t i = 0; i < KV_SNAPSHOT_PIECES_AHEAD; i++) {
+        replica_rig_send_piece(&rig,
+                               2,
+                               &descriptor,
+                               i * KV_SNAPSHOT_PIECE_BYTES,
+                               kv_slice_of(bytes, KV_SNAPSHOT_PIECE_BYTES));
+    }
+    wait_ms(2 * KV_SNAPSHOT_FETCH_IDLE_MS);
+    assert_int_equal(fetch->state, KV_FETCH_WRITING);
+    replica_rig_settle(&rig);
+    wait_ms(KV_SNAPSHOT_FETCH_TIMEOUT_MS);
+    assert_int_equal(fetch->state, KV_FETCH_ASKING);
+    assert_int_equal(asked()->offset, KV_SNAPSHOT_PIECES_AHEAD * KV_SNAPSHOT_PIECE_BYTES);
+}
+
 static void a_late_piece_counts(void **state)
 {
     (void)state;
@@ -192,6 +212,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         CASE(less_is_asked_for_when_pieces_are_late),
         CASE(the_next_fetch_knows_of_a_slow_network),
+        CASE(the_own_disk_may_be_slow),
         CASE(a_late_piece_counts),
         CASE(more_than_was_asked_for_is_not_taken),
         CASE(more_is_asked_for_when_pieces_are_quick),
