@@ -1,4 +1,4 @@
-/* Structured log lines: `time level module event key=value ...`, one write(2) each, to stderr or a
+/* Structured log lines: `time level module event key=value ...`, each in one piece, to stderr or a
  * callback. Only the server and tools log; libraries return errors. Users' keys and values never
  * above debug.
  *
@@ -11,9 +11,24 @@
 
 #include "common/status.h"
 
+#include <stdint.h>
+
 enum kv_log_level { KV_LOG_DEBUG, KV_LOG_INFO, KV_LOG_WARN, KV_LOG_ERROR, KV_LOG_OFF };
 
 void kv_log_set_level(enum kv_log_level level);
+/* Sets the level, and starts a thread that writes the lines. Call it once, before other threads
+ * start. From then on a slow standard error holds the callers for at most 50 ms of a second, and a
+ * blocked one only once. The newest 256 KiB of lines wait; older ones are dropped. exit() and fatal
+ * signals flush. If the thread cannot start, the callers write as before. */
+void kv_log_start(enum kv_log_level level);
+/* Waits until the lines so far are written, for about 2 s at most. Call it before exec(). */
+void kv_log_flush(void);
+/* Flushes, and calls _exit(). */
+_Noreturn void kv_log_exit(int code);
+/* Returns how many lines have found no room, or could not be written. */
+uint64_t kv_log_dropped(void);
+/* Writes a plain line to standard error, in order with the log, at any level. Adds the newline. */
+void kv_log_say(const char *format, ...) KV_PRINTF(1, 2);
 /* NULL restores stderr. line has no newline. Used by the simulator and by tests. */
 void kv_log_set_sink(void (*sink)(void *arg, const char *line), void *arg);
 /* "debug" "info" "warn" ("warning") "error" "off", in any case; KV_INVALID otherwise. */

@@ -196,7 +196,7 @@ static enum kv_reply_room reply_room(void *arg, struct kv_op *op)
 static void on_left(uv_timer_t *timer)
 {
     (void)timer;
-    _exit(EXIT_REMOVED);
+    kv_log_exit(EXIT_REMOVED);
 }
 
 /* The node does nothing more. Its clients hear where the others are, if they read it soon. */
@@ -218,15 +218,15 @@ static void on_fatal(void *arg, int exit_code, const struct kv_error *error)
 
     kv_member_restart_to_join(&app->config, app->disk, app->argv);
     if (!app->has_started && exit_code == EXIT_FAULT) {
-        fprintf(stderr, "kvd: %s\n", error->message);
+        kv_log_say("kvd: %s", error->message);
         if (error->status == KV_IO) {
             kv_process_explain_data_dir(&app->config, kv_disk_posix_disk(app->disk));
         }
-        _exit(EXIT_CANNOT_START);
+        kv_log_exit(EXIT_CANNOT_START);
     }
     if (!app->has_started) {
-        fprintf(stderr, "kvd: %s\n", error->message);
-        _exit(exit_code);
+        kv_log_say("kvd: %s", error->message);
+        kv_log_exit(exit_code);
     }
     KV_LOG(ERROR, "kvd", "fatal", "exit_code=%d error=\"%s\"", exit_code, error->message);
     if (error->status == KV_BUSY) {
@@ -236,7 +236,7 @@ static void on_fatal(void *arg, int exit_code, const struct kv_error *error)
         leave_cluster(app);
         return;
     }
-    _exit(exit_code);
+    kv_log_exit(exit_code);
 }
 
 static void on_stopped(void *arg)
@@ -375,7 +375,7 @@ static void on_signal(uv_signal_t *handle, int number)
 
     if (app->stopping) {
         KV_LOG(WARN, "kvd", "stopped_at_once", "signal=%d", number);
-        _exit(EXIT_STOPPED);
+        kv_log_exit(EXIT_STOPPED);
     }
     app->stopping = true;
     KV_LOG(INFO, "kvd", "stopping", "signal=%d", number);
@@ -776,19 +776,19 @@ int main(int argc, char **argv)
     if (code >= 0) {
         return code;
     }
-    kv_log_set_level(app.config.level);
+    kv_log_start(app.config.level);
     kv_config_warn(&app.config, warn, NULL);
     app.argv = argv;
     prepare_process(&app);
     code = start(&app, &error);
     if (code != EXIT_STOPPED) {
-        fprintf(stderr, "kvd: %s\n", error.message);
+        kv_log_say("kvd: %s", error.message);
         if (app.storage_failed) {
             kv_process_explain_data_dir(&app.config, kv_disk_posix_disk(app.disk));
         }
         /* Threads may be running; there is nothing to save. */
         fflush(NULL);
-        _exit(code);
+        kv_log_exit(code);
     }
     uv_run(&app.loop, UV_RUN_DEFAULT);
     stop(&app);

@@ -191,6 +191,7 @@ void kv_member_restart(char *const *argv)
 {
     char program[PATH_MAX] = "";
 
+    kv_log_flush();
     if (getauxval(AT_BASE) == 0) {
         /* The kernel started the loader as the program, as the portable archive's launcher asks. */
         execvp(argv[0], argv);

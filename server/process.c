@@ -13,7 +13,6 @@
 #include <inttypes.h>
 #include <pthread.h>
 #include <signal.h>
-#include <stdio.h>
 #include <sys/resource.h>
 #include <systemd/sd-daemon.h>
 #include <time.h>
@@ -134,7 +133,7 @@ static void *watch(void *arg)
     /* Nothing is lost: a start may end at any moment, as by a power cut. */
     sd_notify(0, "STOPPING=1");
     KV_LOG(INFO, "kvd", "stopped", "exit_code=0 signal=%d while=starting", info.si_signo);
-    _exit(0);
+    kv_log_exit(0);
 }
 
 uint64_t kv_process_memory(const struct kv_config *config)
@@ -187,14 +186,13 @@ void kv_process_explain_data_dir(const struct kv_config *config, struct kv_disk 
 {
     int64_t free_bytes = disk.ops->free_bytes(disk.disk);
 
-    fprintf(stderr,
-            "kvd: user %ld must be able to read and write %s and all files in it. A first start "
-            "needs %" PRIu64 " MiB there (--wal-segment-size), and %" PRId64
-            " MiB are free. Correct this, or choose another --data-dir\n",
-            (long)getuid(),
-            disk.name,
-            (uint64_t)(config->wal_segment_bytes / KV_MIB),
-            free_bytes < 0 ? 0 : free_bytes / (int64_t)KV_MIB);
+    kv_log_say("kvd: user %ld must be able to read and write %s and all files in it. A first start "
+               "needs %" PRIu64 " MiB there (--wal-segment-size), and %" PRId64
+               " MiB are free. Correct this, or choose another --data-dir",
+               (long)getuid(),
+               disk.name,
+               (uint64_t)(config->wal_segment_bytes / KV_MIB),
+               free_bytes < 0 ? 0 : free_bytes / (int64_t)KV_MIB);
 }
 
 uint64_t kv_process_boot_ns(void *arg)

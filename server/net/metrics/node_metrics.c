@@ -1,6 +1,7 @@
 /* What a node's status and the counters of its clients show on /metrics, and to probes. Pure. */
 #include "server/net/metrics/metrics.h"
 
+#include "common/log.h"
 #include "proto/gates.h"
 #include "server/machine/store/shards/shards.h"
 #include "server/net/stats.h"
@@ -325,6 +326,10 @@ static void add_core(struct kv_metrics *page, const struct kv_node_status *statu
          "gauge",
          "Most CPU time of a turn and its sockets since the last scrape.",
          (double)status->turn_cpu_ns_max / 1e9},
+        {"log_lines_dropped_total",
+         "counter",
+         "Lines of the log that standard error did not take.",
+         (double)kv_log_dropped()},
         {"core_long_turns_total",
          "counter",
          "Turns that took more than 5 ms of CPU time.",

@@ -1,12 +1,17 @@
+#include "common/assert.h"
 #include "common/log.h"
 
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -118,9 +123,61 @@ static void levels_have_names(void **state)
     assert_int_equal(kv_log_level_parse("", &level), KV_INVALID);
 }
 
+enum { MANY_LINES = 20000 };
+
+/* Closes `logged` when its lines wait. */
+static void log_and_fail(int output, int logged)
+{
+    (void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
+    (void)dup2(output, STDERR_FILENO);
+    kv_log_start(KV_LOG_INFO);
+    for (int i = 0; i < MANY_LINES; i++) {
+        KV_LOG(INFO, "test", "line", "n=%d", i);
+    }
+    close(logged);
+    kv_assert_failed("it holds", "file.c", 1);
+}
+
+static void an_assertion_comes_after_the_lines_that_waited(void **state)
+{
+    int output[2], logged[2], status;
+    long next = 0, dropped = 0;
+    FILE *lines;
+    pid_t child;
+
+    (void)state;
+    assert_true(pipe(output) == 0 && pipe(logged) == 0);
+    child = fork();
+    if (child == 0) {
+        log_and_fail(output[1], logged[1]);
+    }
+    close(output[1]);
+    close(logged[1]);
+    assert_int_equal(read(logged[0], last, 1), 0);
+    lines = fdopen(output[0], "r");
+    while (fgets(last, sizeof last, lines) && strchr(last, '=')) {
+        const long number = strtol(strchr(last, '=') + 1, NULL, 10);
+
+        if (strstr(last, "log_lines_dropped")) {
+            next += number;
+            dropped += number;
+        } else {
+            assert_int_equal(number, next++);
+        }
+    }
+    assert_non_null(strstr(last, "assertion failed: it holds"));
+    assert_int_equal(next, MANY_LINES);
+    assert_true(dropped > 0);
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT);
+    (void)fclose(lines);
+    close(logged[0]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_assertion_comes_after_the_lines_that_waited),
         cmocka_unit_test_setup_teardown(
             a_line_has_time_level_module_event_and_pairs, set_up, tear_down),
         cmocka_unit_test_setup_teardown(levels_below_the_threshold_are_silent, set_up, tear_down),
