@@ -1,6 +1,6 @@
 file(GLOB_RECURSE kvcommon_sources CONFIGURE_DEPENDS *.c)
 # libkv does without these files, and so without their libraries.
-set(for_programs "/(crc32c|geohash|json[_/][a-z]+|names|portable_math|prefixes|region|sha1|yaml_problem)[.]c$")
+set(for_programs "/(crc32c|dial|geohash|json[_/][a-z]+|names|portable_math|prefixes|region|sha1|yaml_problem)[.]c$")
 set(kvcommon_libkv_sources ${kvcommon_sources})
 list(FILTER kvcommon_libkv_sources EXCLUDE REGEX ${for_programs})
 list(FILTER kvcommon_sources INCLUDE REGEX ${for_programs})

@@ -1,6 +1,7 @@
 #define _GNU_SOURCE
 #include "client/kvbench/conn.h"
 #include "client/kvbench/support.h"
+#include "common/net/dial.h"
 #include "tls/tls.h"
 
 #include <errno.h>
@@ -18,7 +19,8 @@ enum {
     /* Reads grow from the one to the other: large buffers of many connections miss the caches. */
     READ_BYTES_MIN = 1024,
     READ_BYTES = 256 * 1024,
-    HOST_BYTES = 256
+    HOST_BYTES = 256,
+    CONNECT_MS = 120000, /* a server with a full backlog drops attempts for long */
 };
 
 /* Returns the port. */
@@ -46,21 +48,12 @@ static int connect_to(const char *endpoint)
     char host[HOST_BYTES];
     const char *port = split(endpoint, host);
     int yes = 1;
-    int fd = -1;
+    int fd;
 
     if (getaddrinfo(host, port, &hints, &found) != 0) {
         bench_fail("cannot resolve %s", endpoint);
     }
-    for (const struct addrinfo *at = found; at && fd < 0; at = at->ai_next) {
-        fd = socket(at->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        if (fd >= 0 && connect(fd, at->ai_addr, at->ai_addrlen) < 0) {
-            int error = errno;
-
-            close(fd);
-            errno = error;
-            fd = -1;
-        }
-    }
+    fd = kv_dial(found, CONNECT_MS, NULL);
     if (fd < 0) {
         bench_fail("cannot connect to %s: %s", endpoint, strerror(errno));
     }

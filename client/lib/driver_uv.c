@@ -3,6 +3,7 @@
 #include "client/lib/secure.h"
 #include "common/assert.h"
 #include "common/list.h"
+#include "common/net/dial.h"
 
 #include <kv/async.h>
 #include <stdio.h>
@@ -13,22 +14,30 @@
 
 enum { READ_BYTES = 32 * 1024, KEEPALIVE_S = 30 };
 
+/* A socket to one address. The first one of a link that connects stays; the others are closed. */
+struct attempt {
+    struct kv_dlink in_link;
+    struct link *link;
+    uv_tcp_t tcp;
+    uv_connect_t connect;
+};
+
 /* One connection, from the look-up of its name until its handles are closed. */
 struct link {
     struct kv_dlink in_async;
     struct kv_async *async; /* NULL: forgotten, only waits for its handles */
     unsigned endpoint;
     bool resolving;
-    bool tcp_open;
-    bool connected;
+    unsigned handles_open; /* the timer and the attempts, also while they close */
     bool writing;
     bool is_shaking; /* the TLS handshake is in progress: the session sees no connection yet */
     bool out_is_secret;
     char address[KV_CLIENT_ADDRESS_BYTES];
     struct kv_tls *tls; /* NULL: a plain connection */
     uv_getaddrinfo_t resolve;
-    uv_tcp_t tcp;
-    uv_connect_t connect;
+    struct kv_dlist attempts; /* but those that close */
+    uv_stream_t *stream;      /* of the attempt that has connected; NULL: none has */
+    uv_timer_t next_due;      /* begins the attempt at the next address */
     uv_write_t write;
     struct addrinfo *addresses;
     const struct addrinfo *next_address;
@@ -92,7 +101,7 @@ static void clear_buffer(struct kv_buf *buf, bool is_secret)
 
 static void free_link_if_done(struct link *link, struct kv_async *async)
 {
-    if (link->resolving || link->tcp_open) {
+    if (link->resolving || link->handles_open > 0) {
         return;
     }
     uv_freeaddrinfo(link->addresses);
@@ -107,12 +116,36 @@ static void free_link_if_done(struct link *link, struct kv_async *async)
 }
 
 /* data of every handle is the kv_async, which outlives its links. */
-static void on_link_closed(uv_handle_t *handle)
+static void on_timer_closed(uv_handle_t *handle)
 {
-    struct link *link = KV_CONTAINER_OF(handle, struct link, tcp);
+    struct link *link = KV_CONTAINER_OF(handle, struct link, next_due);
 
-    link->tcp_open = false;
+    link->handles_open--;
     free_link_if_done(link, handle->data);
+}
+
+static void on_attempt_closed(uv_handle_t *handle)
+{
+    struct attempt *attempt = KV_CONTAINER_OF(handle, struct attempt, tcp);
+
+    attempt->link->handles_open--;
+    free_link_if_done(attempt->link, handle->data);
+    free(attempt);
+}
+
+static void close_attempt(struct attempt *attempt)
+{
+    kv_dlist_remove(&attempt->link->attempts, &attempt->in_link);
+    uv_close((uv_handle_t *)&attempt->tcp, on_attempt_closed);
+}
+
+static void close_other_attempts(struct link *link, const struct attempt *kept)
+{
+    KV_DLIST_FOR_EACH_SAFE (attempt, &link->attempts, struct attempt, in_link) {
+        if (attempt != kept) {
+            close_attempt(attempt);
+        }
+    }
 }
 
 /* Sends last words if the socket takes them at once. The server may be gone: no SIGPIPE. */
@@ -121,9 +154,8 @@ static void send_last(struct link *link, const struct kv_buf *bytes)
     uv_os_fd_t fd;
 
     /* A write can be complete before its callback has run. */
-    if (link->connected && bytes->size > 0 &&
-        uv_stream_get_write_queue_size((uv_stream_t *)&link->tcp) == 0 &&
-        uv_fileno((uv_handle_t *)&link->tcp, &fd) == 0) {
+    if (link->stream && bytes->size > 0 && uv_stream_get_write_queue_size(link->stream) == 0 &&
+        uv_fileno((uv_handle_t *)link->stream, &fd) == 0) {
         (void)send(fd, bytes->data, bytes->size, MSG_DONTWAIT | MSG_NOSIGNAL);
     }
 }
@@ -142,11 +174,8 @@ static void forget_link(struct link *link)
         /* When it runs already, its callback comes in its time. */
         (void)uv_cancel((uv_req_t *)&link->resolve);
     }
-    if (link->tcp_open) {
-        uv_close((uv_handle_t *)&link->tcp, on_link_closed);
-        return;
-    }
-    free_link_if_done(link, async);
+    close_other_attempts(link, NULL);
+    uv_close((uv_handle_t *)&link->next_due, on_timer_closed);
 }
 
 /* ---------------------------------------------------------------- entering the session */
@@ -263,7 +292,7 @@ static void on_allocate(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf
 
 static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buf)
 {
-    struct link *link = KV_CONTAINER_OF(stream, struct link, tcp);
+    struct link *link = KV_CONTAINER_OF(stream, struct attempt, tcp)->link;
     struct kv_async *async = link->async;
 
     if (!async || size == 0) {
@@ -287,23 +316,27 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buf)
 
 static void on_connected(uv_connect_t *connect, int status)
 {
-    struct link *link = KV_CONTAINER_OF(connect, struct link, connect);
+    struct attempt *attempt = KV_CONTAINER_OF(connect, struct attempt, connect);
+    struct link *link = attempt->link;
     struct kv_async *async = link->async;
 
-    if (!async) {
+    if (uv_is_closing((uv_handle_t *)&attempt->tcp)) {
         return;
     }
     if (status == 0) {
-        status = uv_read_start((uv_stream_t *)&link->tcp, on_allocate, on_read);
+        status = uv_read_start((uv_stream_t *)&attempt->tcp, on_allocate, on_read);
     }
     if (status < 0) {
+        close_attempt(attempt);
         try_next_address(link, status);
         return;
     }
+    uv_timer_stop(&link->next_due);
+    close_other_attempts(link, attempt);
     /* They only make it better. */
-    (void)uv_tcp_nodelay(&link->tcp, 1);
-    (void)uv_tcp_keepalive(&link->tcp, 1, KEEPALIVE_S);
-    link->connected = true;
+    (void)uv_tcp_nodelay(&attempt->tcp, 1);
+    (void)uv_tcp_keepalive(&attempt->tcp, 1, KEEPALIVE_S);
+    link->stream = (uv_stream_t *)&attempt->tcp;
     enter(async);
     if (link->tls) {
         take_records(link, kv_slice_of(NULL, 0));
@@ -313,50 +346,45 @@ static void on_connected(uv_connect_t *connect, int status)
     leave(async);
 }
 
-static void on_address_failed(uv_handle_t *handle)
+static int begin_attempt(struct link *link, const struct sockaddr *address)
 {
-    struct link *link = KV_CONTAINER_OF(handle, struct link, tcp);
-    struct kv_async *async = handle->data;
+    struct attempt *attempt = calloc(1, sizeof *attempt);
+    int status = attempt ? uv_tcp_init(link->async->loop, &attempt->tcp) : UV_ENOMEM;
 
-    link->tcp_open = false;
-    if (!link->async) {
-        free_link_if_done(link, async);
-        return;
-    }
-    try_next_address(link, 0);
-}
-
-static int connect_to(struct link *link, const struct sockaddr *address)
-{
-    struct kv_async *async = link->async;
-    int status;
-
-    status = uv_tcp_init(async->loop, &link->tcp);
     if (status < 0) {
+        free(attempt);
         return status;
     }
-    link->tcp.data = async;
-    link->tcp_open = true;
-    return uv_tcp_connect(&link->connect, &link->tcp, address, on_connected);
+    attempt->link = link;
+    attempt->tcp.data = link->async;
+    kv_dlist_append(&link->attempts, &attempt->in_link);
+    link->handles_open++;
+    status = uv_tcp_connect(&attempt->connect, &attempt->tcp, address, on_connected);
+    if (status < 0) {
+        close_attempt(attempt);
+    }
+    return status;
 }
 
-/* The present address did not work (status), or (0) the next one is to be tried. */
+static void on_next_due(uv_timer_t *timer)
+{
+    try_next_address(KV_CONTAINER_OF(timer, struct link, next_due), UV_ETIMEDOUT);
+}
+
+/* Earlier attempts go on beside the new one, since a far address is slow too. The session's limit
+ * for a connection ends them, and so bounds their number. `status` is of the last that failed. */
 static void try_next_address(struct link *link, int status)
 {
-    const struct addrinfo *address = link->next_address;
-
-    if (!address) {
-        report_closed(link, uv_strerror(status < 0 ? status : UV_EAI_NONAME));
-        return;
+    while (link->next_address) {
+        status = begin_attempt(link, link->next_address->ai_addr);
+        link->next_address = link->next_address->ai_next;
+        if (status == 0) {
+            KV_ASSERT(uv_timer_start(&link->next_due, on_next_due, KV_DIAL_NEXT_MS, 0) == 0);
+            return;
+        }
     }
-    if (link->tcp_open) {
-        uv_close((uv_handle_t *)&link->tcp, on_address_failed);
-        return;
-    }
-    link->next_address = address->ai_next;
-    status = connect_to(link, address->ai_addr);
-    if (status < 0) {
-        try_next_address(link, status);
+    if (kv_dlist_is_empty(&link->attempts)) {
+        report_closed(link, uv_strerror(status));
     }
 }
 
@@ -370,12 +398,8 @@ static void on_resolved(uv_getaddrinfo_t *resolve, int status, struct addrinfo *
         free_link_if_done(link, resolve->data);
         return;
     }
-    if (status < 0) {
-        report_closed(link, uv_strerror(status));
-        return;
-    }
-    link->next_address = addresses;
-    try_next_address(link, 0);
+    link->next_address = status < 0 ? NULL : addresses;
+    try_next_address(link, status < 0 ? status : UV_EAI_NONAME);
 }
 
 /* Splits host:port; strips brackets. */
@@ -410,7 +434,7 @@ static int begin_connect(struct link *link)
     /* Literals need no thread for a look-up. */
     if (uv_ip4_addr(host, atoi(port), (struct sockaddr_in *)&literal) == 0 ||
         uv_ip6_addr(host, atoi(port), (struct sockaddr_in6 *)&literal) == 0) {
-        return connect_to(link, (const struct sockaddr *)&literal);
+        return begin_attempt(link, (const struct sockaddr *)&literal);
     }
     link->resolve.data = link->async;
     status = uv_getaddrinfo(link->async->loop, &link->resolve, on_resolved, host, port, &hints);
@@ -438,6 +462,9 @@ static void connect_endpoint(struct kv_async *async, unsigned endpoint, const ch
     kv_buf_init(&link->handshake, KV_TLS_HANDSHAKE_BYTES_MAX);
     kv_dlist_append(&async->links, &link->in_async);
     async->links_open++;
+    KV_ASSERT(uv_timer_init(async->loop, &link->next_due) == 0);
+    link->next_due.data = async;
+    link->handles_open = 1;
     /* A node that restarts is without its admin.key for a moment. */
     if (async->secure &&
         kv_secure_refresh(async->secure, async->session, link->address, &error) < 0) {
@@ -498,7 +525,7 @@ static void write_link(struct link *link)
     uv_buf_t buf;
     int status;
 
-    if (!link->connected || link->writing) {
+    if (!link->stream || link->writing) {
         return;
     }
     status = fill_out(link);
@@ -511,7 +538,7 @@ static void write_link(struct link *link)
     }
     buf = uv_buf_init((char *)link->out.data, (unsigned)link->out.size);
     link->writing = true;
-    status = uv_write(&link->write, (uv_stream_t *)&link->tcp, &buf, 1, on_written);
+    status = uv_write(&link->write, link->stream, &buf, 1, on_written);
     if (status < 0) {
         link->writing = false;
         report_closed(link, uv_strerror(status));
@@ -641,7 +668,7 @@ static void say_farewell(struct kv_async *async)
 {
     kv_session_farewell(async->session, uv_hrtime());
     KV_DLIST_FOR_EACH (link, &async->links, struct link, in_async) {
-        if (link->connected && !link->writing && fill_out(link) == 0) {
+        if (link->stream && !link->writing && fill_out(link) == 0) {
             send_last(link, &link->out);
         }
     }

@@ -1,6 +1,7 @@
 #include "raft/transport/transport_join.h"
 
 #include "common/log.h"
+#include "common/net/dial.h"
 #include "common/text/spelling.h"
 #include "proto/peer.pb-c.h"
 #include "raft/io/tls_keeper.h"
@@ -39,6 +40,7 @@ struct channel {
 static int connect_to(const char *address, struct kv_error *ret_error)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+    const struct timeval patience = {.tv_sec = ANSWER_MS / 1000};
     struct addrinfo *found = NULL;
     char host[256];
     char port[8];
@@ -46,18 +48,15 @@ static int connect_to(const char *address, struct kv_error *ret_error)
     int error = kv_address_split(address, host, port) == 0 ? getaddrinfo(host, port, &hints, &found)
                                                            : EAI_NONAME;
 
-    for (const struct addrinfo *at = found; at && fd < 0; at = at->ai_next) {
-        const struct timeval patience = {.tv_sec = ANSWER_MS / 1000};
-
-        fd = socket(at->ai_family, at->ai_socktype | SOCK_CLOEXEC, at->ai_protocol);
-        /* A connection attempt is bounded by it, too. */
-        if (fd >= 0 && (setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience) != 0 ||
-                        setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience) != 0 ||
-                        connect(fd, at->ai_addr, at->ai_addrlen) != 0)) {
-            error = errno;
-            close(fd);
-            fd = -1;
-        }
+    if (found) {
+        fd = kv_dial(found, ANSWER_MS, NULL);
+        error = errno;
+    }
+    if (fd >= 0 && (setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience) != 0 ||
+                    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience) != 0)) {
+        error = errno;
+        close(fd);
+        fd = -1;
     }
     if (fd < 0) {
         (void)!kv_error_set(ret_error,

@@ -1,6 +1,7 @@
 #define _GNU_SOURCE
 #include "server/offline/recover.h"
 
+#include "common/net/dial.h"
 #include "raft/io/disk_posix.h"
 #include "raft/leader_lease.h"
 #include "raft/members/identity.h"
@@ -15,7 +16,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <netdb.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -62,7 +62,7 @@ static bool answers(const char *address)
     struct addrinfo *found = NULL;
     char host[KV_PEER_ADDRESS_BYTES];
     char *colon;
-    bool is_there = false;
+    int fd;
 
     snprintf(host, sizeof host, "%s", address);
     colon = strrchr(host, ':');
@@ -77,22 +77,12 @@ static bool answers(const char *address)
     if (getaddrinfo(host, address + (strrchr(address, ':') - address) + 1, &hints, &found) != 0) {
         return false;
     }
-    for (const struct addrinfo *at = found; at && !is_there; at = at->ai_next) {
-        int fd = socket(at->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-        struct pollfd wait = {.fd = fd, .events = POLLOUT};
-        int error = 0;
-        socklen_t size = sizeof error;
-
-        if (fd < 0) {
-            continue;
-        }
-        is_there = connect(fd, at->ai_addr, at->ai_addrlen) == 0 ||
-                   (errno == EINPROGRESS && poll(&wait, 1, CONNECT_MS) == 1 &&
-                    getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) == 0 && error == 0);
+    fd = kv_dial(found, CONNECT_MS, NULL);
+    freeaddrinfo(found);
+    if (fd >= 0) {
         close(fd);
     }
-    freeaddrinfo(found);
-    return is_there;
+    return fd >= 0;
 }
 
 /* A standby has the data, and counts for no majority. */

@@ -1,8 +1,10 @@
 #define _GNU_SOURCE /* SOCK_NONBLOCK */
 #include "client/kvctl/migrate/move_link.h"
 #include "common/format.h"
+#include "common/net/dial.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -165,28 +167,15 @@ static int
 connect_to(struct kvctl_link *link, const struct addrinfo *to, struct kv_error *ret_error)
 {
     const int on = 1;
-    socklen_t size = sizeof(int);
-    int number = 0;
 
-    link->fd = socket(to->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (link->fd < 0 ||
-        (connect(link->fd, to->ai_addr, to->ai_addrlen) != 0 && errno != EINPROGRESS)) {
-        number = errno;
-    } else if (await(link, POLLOUT, KVCTL_AWAY_MS, ret_error) < 0) {
-        number = ETIMEDOUT;
-    } else {
-        (void)getsockopt(link->fd, SOL_SOCKET, SO_ERROR, &number, &size);
+    link->fd = kv_dial(to, KVCTL_AWAY_MS, link->ignores_signals ? NULL : kvctl_interrupted);
+    if (link->fd < 0) {
+        return kvctl_link_fail(link, ret_error, KV_CLOSED, "cannot connect: %s", strerror(errno));
     }
-    if (number == 0) {
-        (void)setsockopt(link->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-        (void)setsockopt(link->fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
-        return 0;
-    }
-    if (link->fd >= 0) {
-        close(link->fd);
-        link->fd = -1;
-    }
-    return kvctl_link_fail(link, ret_error, KV_CLOSED, "cannot connect: %s", strerror(number));
+    (void)fcntl(link->fd, F_SETFL, O_NONBLOCK);
+    (void)setsockopt(link->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    (void)setsockopt(link->fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+    return 0;
 }
 
 static int shake_hands(struct kvctl_link *link, const char *name, struct kv_error *ret_error)
@@ -244,14 +233,7 @@ int kvctl_link_open(struct kvctl_link *link,
     if (status != 0) {
         return kvctl_link_fail(link, ret_error, KV_CLOSED, "%s", gai_strerror(status));
     }
-    for (const struct addrinfo *to = found; to && link->fd < 0; to = to->ai_next) {
-        struct kv_error why;
-
-        status = connect_to(link, to, &why);
-        if (status != 0 && !to->ai_next) {
-            *ret_error = why;
-        }
-    }
+    status = connect_to(link, found, ret_error);
     freeaddrinfo(found);
     return status || !origin->tls
                ? status

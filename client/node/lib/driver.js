@@ -67,10 +67,12 @@ class Driver {
   }
 
   #dial({ host, port }) {
-    if (!this.#tls) return net.connect({ host, port });
+    // Without this option, Node.js 18 tries only the first address of a name.
+    const target = { host, port, autoSelectFamily: true };
+    if (!this.#tls) return net.connect(target);
     const servername = net.isIP(host) ? undefined : host;
     try {
-      return tls.connect({ servername, ...this.#tls(), host, port, ALPNProtocols: ['kvd/1'] });
+      return tls.connect({ servername, ...this.#tls(), ...target, ALPNProtocols: ['kvd/1'] });
     } catch (error) {
       return new net.Socket().destroy(error);
     }

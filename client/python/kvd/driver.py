@@ -16,6 +16,7 @@ from .core.call import NEVER
 from .core.keeper import Keeper
 from .core.link import Link
 from .core.session import Options, Session
+from .dial import dial
 from .errors import Error
 from .shards.cluster import Cluster
 
@@ -56,8 +57,10 @@ class _Connection(asyncio.Protocol):
     async def _connect(self) -> None:
         host, _, port = self.link.address.rpartition(":")
         try:
+            host, tls = host.strip("[]"), self.driver.tls
+            connected = await dial(host, int(port))
             await self.driver.loop.create_connection(
-                lambda: self, host.strip("[]"), int(port), ssl=self.driver.tls
+                lambda: self, sock=connected, ssl=tls, server_hostname=host if tls else None
             )
         except (OSError, UnicodeError) as error:
             self.connection_lost(error)
