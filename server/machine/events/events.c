@@ -2,14 +2,18 @@
 
 #include "common/assert.h"
 #include "common/fiber.h"
+#include "common/reached.h"
 #include "proto/bytes.h"
 #include "proto/wire.h"
 #include "server/machine/events/internal.h"
+#include "server/machine/events/survey.h"
 #include "server/machine/state/retention.h"
 #include "server/machine/store/shards/filter.h"
 
 #include <string.h>
 
+/* What a search for a revision counts for, in records. */
+enum { SEEK_LOOKS = 8 };
 /* An item is below a frame with this to spare. */
 #define EVENT_BYTES_MAX (KV_REPLY_FRAME_BYTES_MAX - 64 * KV_KIB)
 _Static_assert(KV_VALUE_BYTES_MAX + 64 * KV_KIB < EVENT_BYTES_MAX,
@@ -107,15 +111,6 @@ static bool make_event(struct kv_machine *machine,
                       : kv_record_has_expired(record) ? KV__EVENT_KIND__EVENT_EXPIRE
                                                       : KV__EVENT_KIND__EVENT_DELETE;
     return true;
-}
-
-static bool is_inside(struct kv_slice key, const struct kv_event_query *query)
-{
-    if (query->is_key) {
-        return kv_slice_equal(key, query->start);
-    }
-    return kv_slice_compare(key, query->start) >= 0 &&
-           (!query->has_end || kv_slice_compare(key, query->end) < 0);
 }
 
 bool kv_event_passes(const struct kv_machine_event *event, const struct kv_event_query *query)
@@ -261,13 +256,24 @@ static bool read_record(struct kv_machine *machine,
     if (is_archived) {
         position->records = kv_archived_offset(record);
     }
-    if (is_inside(kv_record_key(record), query) &&
+    if (kv_event_query_has(query, kv_record_key(record)) &&
         make_event(machine, record, at, is_archived, &event) && kv_event_passes(&event, query) &&
         (!add_event(machine, &event, query, position, piece, buf, &is_whole) || !is_whole)) {
         return false;
     }
     position->records++;
     return true;
+}
+
+/* Returns the sequence of a position, and in which log that is. */
+static uint64_t
+seek(const struct kv_store *store, const struct kv_event_position *position, bool *ret_is_archived)
+{
+    *ret_is_archived = position->revision <= store->history.base_revision &&
+                       kv_archive_is_used(&store->past.archive);
+    return *ret_is_archived
+               ? kv_archive_find(&store->past.archive, position->revision, position->records)
+               : kv_history_find(&store->history, position->revision) + position->records;
 }
 
 void kv_machine_read_events(struct kv_machine *machine,
@@ -278,18 +284,15 @@ void kv_machine_read_events(struct kv_machine *machine,
 {
     const struct kv_store *store = &machine->store;
     const struct kv_key_span span = kv_event_query_span(query);
-    bool is_archived = position->revision <= store->history.base_revision &&
-                       kv_archive_is_used(&store->past.archive);
-    uint64_t at = is_archived
-                      ? kv_archive_find(&store->past.archive, position->revision, position->records)
-                      : kv_history_find(&store->history, position->revision) + position->records;
-    uint64_t looked = 0;
+    bool is_archived;
+    uint64_t at = seek(store, position, &is_archived);
 
     KV_ASSERT(position->revision >= kv_machine_floor_of(machine, &span).start_revision);
     piece->n_events = 0;
+    piece->n_looked = 0;
     piece->more = false;
-    for (;; at++) {
-        int64_t revision;
+    for (;;) {
+        int64_t revision, next;
 
         if (is_archived && at == kv_history_end_sequence(&store->past.archive.events)) {
             is_archived = false;
@@ -306,8 +309,14 @@ void kv_machine_read_events(struct kv_machine *machine,
         if (revision != position->revision) {
             *position = (struct kv_event_position){.revision = revision};
         }
-        if (looked++ == piece->max_records ||
-            !read_record(machine, at, is_archived, query, position, piece, buf)) {
+        next = kv_survey_next(piece->survey, revision);
+        if (next > revision && piece->n_looked < piece->max_records) {
+            KV_REACHED("survey-skips");
+            piece->n_looked += SEEK_LOOKS;
+            *position = (struct kv_event_position){.revision = next};
+            at = seek(store, position, &is_archived);
+        } else if (piece->n_looked++ >= piece->max_records ||
+                   !read_record(machine, at++, is_archived, query, position, piece, buf)) {
             piece->more = true;
             break;
         }
@@ -340,7 +349,8 @@ static bool walk_gap(const struct kv_store *store,
     uint64_t looked = 0;
 
     kv_tree_seek(&store->tree, query->start, &cursor);
-    for (; (record = kv_tree_cursor_get(&cursor)) && is_inside(kv_record_key(record), query);
+    for (;
+         (record = kv_tree_cursor_get(&cursor)) && kv_event_query_has(query, kv_record_key(record));
          kv_tree_next(&cursor)) {
         const struct kv_record *archived =
             own_base < base ? kv_archive_next(&store->past.archive, record, own_base) : NULL;

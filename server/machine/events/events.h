@@ -15,6 +15,7 @@
 struct kv_machine;
 struct kv_record;
 struct kv_shards;
+struct kv_survey;
 
 /* What a watch wants. */
 struct kv_event_query {
@@ -39,6 +40,15 @@ void kv_event_query_of(const Kv__Watch *watch,
 static inline struct kv_key_span kv_event_query_span(const struct kv_event_query *query)
 {
     return (struct kv_key_span){query->start, query->end, query->has_end, query->is_key};
+}
+
+static inline bool kv_event_query_has(const struct kv_event_query *query, struct kv_slice key)
+{
+    if (query->is_key) {
+        return kv_slice_equal(key, query->start);
+    }
+    return kv_slice_compare(key, query->start) >= 0 &&
+           (!query->has_end || kv_slice_compare(key, query->end) < 0);
 }
 
 struct kv_machine_event {
@@ -86,6 +96,9 @@ struct kv_event_piece {
     size_t max_bytes;     /* at least one event comes nevertheless */
     uint64_t max_records; /* looked at */
     int64_t to_revision;  /* the last one to give */
+    /* Of the query's range (survey.h); NULL: all records are read. */
+    const struct kv_survey *survey;
+    uint64_t n_looked;
     size_t n_events;
     int64_t revision;    /* all up to here are given */
     bool more;           /* it stopped before to_revision's end */

@@ -51,6 +51,7 @@ static void drop_piece(struct kv_watch_piece *piece)
 
 void kv_watches_deinit(struct kv_watches *watches)
 {
+    kv_watch_surveys_clear(&watches->surveys);
     /* A group whose last watch went while it had events. */
     for (struct kv_watch_pending *pending = watches->touched; pending; pending = pending->next) {
         kv_watch_index_remove(&watches->index, pending->group);
@@ -102,6 +103,7 @@ static void remove_group(struct kv_node *node, struct kv_watch_group *group)
     if (node->watches.shared.group == group) {
         drop_piece(&node->watches.shared);
     }
+    kv_watch_surveys_drop(&node->watches.surveys, group);
     kv_watch_index_remove(&node->watches.index, group);
 }
 
@@ -127,9 +129,14 @@ static const struct kv_watch_piece *read_piece(struct kv_node *node, const struc
         .max_records = KV_CATCH_UP_RECORDS,
         .to_revision = kv_machine_revision(node->machine),
     };
+    if (!watch->is_dense) {
+        piece->read.survey = kv_watch_surveys_step(
+            &watches->surveys, node->machine, watch->group, piece->from.revision, &watches->looked);
+    }
     kv_buf_clear(&watches->piece);
     kv_machine_read_events(
         node->machine, &watch->group->query, &piece->to, &piece->read, &watches->piece);
+    watches->looked += piece->read.n_looked;
     if (piece->read.n_events > 0 || (piece->from.in_fragment && !piece->read.more_fragments)) {
         piece->item = kv_subscription_item(node,
                                            watch->sub.kind,
@@ -185,6 +192,7 @@ static int catch_up(struct kv_node *node, struct kv_subscription *sub)
     }
     piece = read_piece(node, watch);
     watch->position = piece->to;
+    watch->is_dense = piece->read.n_events * KV_SURVEY_RECORDS_PER_LOOK > piece->read.n_looked;
     sub->next_revision = piece->to.revision;
     if (piece->item) {
         kv_subscription_send(node, sub, piece->item, sub->next_revision);
@@ -197,6 +205,7 @@ static int catch_up(struct kv_node *node, struct kv_subscription *sub)
 void kv_watch_forget_piece(struct kv_node *node)
 {
     drop_piece(&node->watches.shared);
+    kv_watch_surveys_clear(&node->watches.surveys);
 }
 
 static void join(struct kv_node *node, struct kv_subscription *sub)

@@ -8,12 +8,14 @@
 #include "server/machine/store/past/patterns.h"
 #include "server/node/subscriptions/subscription.h"
 #include "server/node/subscriptions/watch_index.h"
+#include "server/node/subscriptions/watch_surveys.h"
 
 struct kv_watch {
     struct kv_subscription sub; /* first */
     struct kv_watch_group *group;
     struct kv_dlink in_live;           /* of the group */
     struct kv_event_position position; /* of one that is behind; its revision is next_revision */
+    bool is_dense;                     /* in its last piece, few records lay between its events */
     bool is_brief;                     /* as in its op */
 };
 
@@ -67,6 +69,8 @@ struct kv_watches {
     bool is_whole[KV_WATCH_FORMS];
     struct kv_buf piece; /* of one that is behind */
     struct kv_watch_piece shared;
+    struct kv_watch_surveys surveys;
+    uint64_t looked; /* at records, keys and versions for those that are behind, ever */
     uint64_t events; /* told, ever: each once for each watch */
 };
 

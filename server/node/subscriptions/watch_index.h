@@ -11,12 +11,14 @@
 #include "server/machine/machine.h"
 
 struct kv_watch_pending;
+struct kv_watch_survey;
 
 struct kv_watch_group {
     struct kv_event_query query; /* its bytes are in `memory` */
     size_t n_watches;
     struct kv_dlist live;             /* watches, the newest first */
     struct kv_watch_pending *pending; /* events that the live ones are to be told; NULL: none */
+    struct kv_watch_survey *survey;   /* watch_surveys.h; NULL: none */
     union {
         struct kv_name name; /* of one key; groups with other filters have the same */
         struct {

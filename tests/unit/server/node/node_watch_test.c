@@ -388,9 +388,148 @@ static void an_unfit_node_ends_every_watch(void **state)
     cluster_free(cluster);
 }
 
+/* ---------------------------------------------------------------- the cost of resuming */
+
+enum { WATCHES = 200, CHURN = 10000, WIDE_KEYS = 3000, STEP = CHURN / WATCHES };
+
+/* Writes the keys PREFIX0 to PREFIX(keys - 1) in turn, each time in a revision of its own. */
+static int64_t churn(struct cluster *cluster, const char *prefix, unsigned keys, unsigned n)
+{
+    int64_t revision = 0;
+
+    for (unsigned i = 0; i < n; i++) {
+        char key[32];
+
+        snprintf(key, sizeof key, "%s%u", prefix, i % keys);
+        revision = put(cluster, 1, key, "v");
+    }
+    return revision;
+}
+
+/* Resumes the watches one after the other, each at an earlier revision than the one before. Returns
+ * how many records they have looked at. With `is_one_range`, all watch the name itself. */
+static uint64_t resume(struct cluster *cluster,
+                       Kv__KeyRange__Special special,
+                       const char *name,
+                       bool is_one_range,
+                       size_t n_events)
+{
+    const struct kv_node *node = cluster_node(cluster, 1);
+    const int64_t newest = kv_machine_revision(node->machine);
+    const uint64_t before = node->watches.looked;
+    struct cluster_request *requests[WATCHES];
+
+    for (unsigned i = 0; i < WATCHES; i++) {
+        struct want want = {.special = special, .from = newest - WATCHES - (int64_t)i * STEP};
+        char start[32];
+
+        snprintf(start, sizeof start, is_one_range ? "%s" : "%s%u/", name, i);
+        want.start = (ProtobufCBinaryData){strlen(start), (uint8_t *)start};
+        requests[i] = watch(cluster, 1, &want);
+        cluster_run_ms(cluster, 5);
+        assert_int_equal(requests[i]->op.state, KV_OP_LIVE);
+        assert_int_equal(count_events(requests[i]), n_events);
+    }
+    for (unsigned i = 0; i < WATCHES; i++) {
+        cancel(cluster, requests[i]);
+    }
+    assert_int_equal(node->watches.surveys.bytes, 0);
+    return node->watches.looked - before;
+}
+
+/* Reading the history would take WATCHES * CHURN / 2 looks each time, which is a million. */
+static void resuming_costs_watches_plus_events(void **state)
+{
+    const Kv__KeyRange__Special key = KV__KEY_RANGE__SPECIAL__NONE;
+    const Kv__KeyRange__Special prefix = KV__KEY_RANGE__SPECIAL__PREFIX;
+    struct cluster *cluster = cluster_new_started(1, 40);
+
+    (void)state;
+    (void)churn(cluster, "wide/", WIDE_KEYS, WIDE_KEYS);
+    (void)churn(cluster, "busy/", 100, CHURN);
+    (void)put(cluster, 1, "wide/7", "v");
+    for (unsigned i = 0; i < WATCHES; i++) {
+        char name[32];
+
+        snprintf(name, sizeof name, "rare/%u/", i);
+        (void)put(cluster, 1, name, "v");
+    }
+    assert_in_range(resume(cluster, key, "absent/", false, 0), 0, 20 * WATCHES);
+    assert_in_range(resume(cluster, key, "rare/", false, 1), 0, 30 * WATCHES);
+    assert_in_range(resume(cluster, prefix, "rare/", false, 1), 0, 30 * WATCHES);
+    assert_in_range(resume(cluster, prefix, "wide/", true, 1), 0, 30 * WIDE_KEYS);
+    cluster_free(cluster);
+}
+
+/* A survey keeps only the newest of many changes, be they of one key or of many. */
+static void check_burst(unsigned keys)
+{
+    enum { BURST = KV_SURVEY_CHANGES_MAX + 500 };
+    struct cluster *cluster = cluster_new_started(1, 41);
+    struct cluster_request *request;
+    int64_t last;
+
+    /* Other records lie between its events, so that a wrong skip loses some. */
+    for (unsigned i = 0; i < BURST; i++) {
+        char key[32];
+
+        snprintf(key, sizeof key, "burst/%u", i % keys);
+        (void)put(cluster, 1, key, "v");
+        (void)churn(cluster, "busy/", 4, 4);
+    }
+    (void)churn(cluster, "busy/", 100, 3 * CHURN);
+    last = put(cluster, 1, "burst/0", "v");
+    request =
+        watch(cluster,
+              1,
+              &(struct want){
+                  .special = KV__KEY_RANGE__SPECIAL__PREFIX, .start = BYTES("burst/"), .from = 1});
+    await_told(cluster, request, last);
+    assert_int_equal(count_events(request), BURST + 1);
+    assert_in_range(cluster_node(cluster, 1)->watches.looked, BURST, 3 * CHURN);
+    cancel(cluster, request);
+    cluster_free(cluster);
+}
+
+static void a_range_that_is_quiet_after_a_burst_is_skipped(void **state)
+{
+    (void)state;
+    check_burst(1);
+    check_burst(7);
+    check_burst(WIDE_KEYS);
+}
+
+static void surveys_have_a_bound(void **state)
+{
+    enum { N = 12000 };
+    struct cluster *cluster = cluster_new_started(1, 42);
+    const struct kv_watches *watches = &cluster_node(cluster, 1)->watches;
+    static struct cluster_request *requests[N];
+
+    (void)state;
+    (void)churn(cluster, "busy/", 1, 100);
+    for (unsigned i = 0; i < N; i++) {
+        char name[32];
+        const int size = snprintf(name, sizeof name, "quiet/%u", i);
+
+        requests[i] =
+            watch(cluster, 1, &(struct want){.start = {(size_t)size, (uint8_t *)name}, .from = 1});
+    }
+    cluster_run_ms(cluster, 1000);
+    assert_in_range(watches->looked, N, 20 * N);
+    assert_in_range(watches->surveys.bytes, KV_MIB / 2, KV_MIB);
+    for (unsigned i = N; i > 0; i--) {
+        cancel(cluster, requests[i - 1]);
+    }
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(resuming_costs_watches_plus_events),
+        cmocka_unit_test(a_range_that_is_quiet_after_a_burst_is_skipped),
+        cmocka_unit_test(surveys_have_a_bound),
         cmocka_unit_test(the_first_item_says_where_it_begins),
         cmocka_unit_test(the_bytes_of_a_watch_are_counted_no_longer),
         cmocka_unit_test(a_watch_waits_for_a_leader),

@@ -4,6 +4,7 @@
  * history; the replica frees slowly, packs nothing and is often loaded from its snapshot. Each past
  * read and each watch of the subject equals that of the complete history, or is COMPACTED.
  * COMPACTED is wrong for long, protected and quiet keys, and for a held revision. */
+#include "server/machine/events/survey.h"
 #include "tests/support/c/machine/machine_calls.h"
 #include "tests/support/c/machine/machine_rig.h"
 #include "tests/support/c/machine/request_text.h"
@@ -67,8 +68,8 @@ struct world {
 };
 
 static struct {
-    uint64_t archived_reads, archived_events, compacted, promised, fragments, quiet, protected,
-        held;
+    uint64_t archived_reads, archived_events, surveyed, compacted, promised, fragments, quiet,
+        protected, held;
 } seen;
 
 static unsigned below(struct world *world, uint64_t n)
@@ -536,7 +537,8 @@ static void read_piece(struct kv_machine *machine,
     kv_machine_read_events(machine, query, position, piece, buf);
 }
 
-/* A watch goes on at either machine with the position that the other one has given. */
+/* A watch goes on at either machine with the position that the other one has given. Only the
+ * subject skips by a survey. */
 static void watch(struct world *world)
 {
     const struct span span = draw_span(world);
@@ -549,7 +551,9 @@ static void watch(struct world *world)
     uint8_t memory[KV_EVENT_QUERY_MEMORY_BYTES];
     struct kv_event_query query;
     struct kv_buf got, wanted;
+    struct kv_survey survey;
 
+    kv_survey_init(&survey);
     assert_true(start >= floor.start_revision || !is_promised(world, &span, start - 1));
     kv_event_query_of(request->watch, memory, &query);
     kv_buf_init(&got, 64 * KV_MIB);
@@ -559,6 +563,12 @@ static void watch(struct world *world)
         struct kv_event_piece other_piece = piece;
         const bool is_archived = position.revision <= subject->store.history.base_revision;
 
+        if (below(world, 2)) {
+            (void)kv_survey_step(&survey, subject, &query, position.revision, below(world, 400));
+        }
+        seen.surveyed += is_archived && survey.state == KV_SURVEY_COMPLETE;
+        piece.survey = &survey;
+        other_piece.survey = NULL;
         read_piece(subject, &query, &position, &piece, &got);
         read_piece(world->full.machine, &query, &other, &other_piece, &wanted);
         assert_int_equal(got.size, wanted.size);
@@ -567,6 +577,7 @@ static void watch(struct world *world)
         seen.fragments += is_archived && position.elements > 0;
         position = below(world, 2) ? other : position;
     }
+    kv_survey_deinit(&survey);
     kv_buf_deinit(&got);
     kv_buf_deinit(&wanted);
     kv__request__free_unpacked(request, NULL);
@@ -718,7 +729,7 @@ static void test_the_past_is_exact_or_compacted(void **state)
                   seen.fragments,
                   seen.compacted);
     assert_true(seen.promised > 0 && seen.fragments > 0 && seen.compacted > 0);
-    assert_true(seen.quiet > 0 && seen.protected > 0 && seen.held > 0);
+    assert_true(seen.quiet > 0 && seen.protected > 0 && seen.held > 0 && seen.surveyed > 0);
 }
 
 int main(void)
