@@ -33,9 +33,6 @@ struct kv_counts {
     uint64_t stamp;                 /* of this node in the table, before that report */
     uint64_t again_ms;              /* then the report is sent again */
     uint64_t looked_ms;             /* leader: for silent members */
-    uint64_t written_ms;            /* when another write was last queued */
-    bool awaits_write;              /* the next report does, to share an entry with it */
-    unsigned n_prompt;              /* so many reports await none, after a wait in vain */
 };
 
 /* Notes that audience->n_counted has changed. */

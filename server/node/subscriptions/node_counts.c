@@ -10,8 +10,6 @@ enum {
     AGAIN_MS = 200,   /* between two tries of a report */
     SILENT_MS = 5000, /* then the leader removes the numbers of a member */
     LOOK_MS = 500,
-    JOIN_MS = 5, /* so long after a write, a report waits for the next write */
-    PROMPT_REPORTS = 16,
     ROWS_MAX = 1024, /* of a report: about 1 ms to apply */
     NAMES_BYTES_MAX = 128 * KV_KIB,
     WAITERS_PER_TURN = 2048,
@@ -176,33 +174,14 @@ static void note_applied(struct kv_node *node, const struct kv_reporter *own)
     counts->sent = NULL;
 }
 
-/* A report in an entry of its own costs each node a sync. Celery subscribes and unsubscribes for
- * each task, and writes without waiting for the answers. Other programs write only after them. */
-static bool should_await_write(struct kv_node *node, bool has_waited)
-{
-    struct kv_counts *counts = &node->channels.counts;
-
-    if (counts->n_prompt > 0) {
-        counts->n_prompt--;
-        return false;
-    }
-    if (now_ms(node) < counts->written_ms + JOIN_MS) {
-        return counts->n_changes - counts->n_reported < ROWS_MAX;
-    }
-    counts->n_prompt = has_waited ? PROMPT_REPORTS : 0;
-    return false;
-}
-
-static void follow_table(struct kv_node *node, bool has_writes)
+static void follow_table(struct kv_node *node)
 {
     struct kv_counts *counts = &node->channels.counts;
     const struct kv_reporter own =
         kv_subscribers_reporter(kv_machine_subscribers(node->machine), node->options.node_id);
     const bool may_report =
         kv_node_may_report(node, &counts->report) && node->replica_status.leader_id != 0;
-    const bool has_waited = counts->awaits_write;
 
-    counts->awaits_write = false;
     if (counts->sent && own.stamp == counts->sent->stamp) {
         note_applied(node, &own);
     } else if (counts->sent && !counts->sent->resets && own.stamp != counts->stamp) {
@@ -222,10 +201,7 @@ static void follow_table(struct kv_node *node, bool has_writes)
         }
     } else if (!counts->sent && may_report &&
                (counts->must_reset || counts->n_reported < counts->n_changes)) {
-        counts->awaits_write = !has_writes && should_await_write(node, has_waited);
-        if (!counts->awaits_write) {
-            report(node, &own);
-        }
+        report(node, &own);
     }
 }
 
@@ -280,13 +256,9 @@ void kv_counts_join_writes(struct kv_node *node)
     struct kv_counts *counts = &node->channels.counts;
     const struct kv_op *first = node->lists[KV_OP_QUEUED].first;
 
-    if (counts->n_changes == 0 || !first || first->is_report) {
-        return;
-    }
-    counts->written_ms = now_ms(node);
-    if (counts->n_reported < counts->n_changes && !node->memory.has_no_state &&
-        !kv_node_is_paused(node)) {
-        follow_table(node, true);
+    if (first && !first->is_report && counts->n_reported < counts->n_changes &&
+        !node->memory.has_no_state && !kv_node_is_paused(node)) {
+        follow_table(node);
     }
 }
 
@@ -301,7 +273,7 @@ void kv_counts_turn(struct kv_node *node)
     }
     if (counts->is_active && !node->memory.has_no_state &&
         (counts->n_changes > 0 || kv_machine_subscribers(node->machine)->bytes > 0)) {
-        follow_table(node, false);
+        follow_table(node);
     }
     release_waiters(node);
 }
@@ -311,9 +283,7 @@ uint64_t kv_counts_wake_ms(const struct kv_node *node)
     const struct kv_counts *counts = &node->channels.counts;
     const struct kv_count_waiter *first =
         KV_DLIST_FIRST(&counts->waiters, struct kv_count_waiter, link);
-    const uint64_t report_ms = counts->sent           ? counts->again_ms
-                               : counts->awaits_write ? counts->written_ms + JOIN_MS
-                                                      : UINT64_MAX;
+    const uint64_t report_ms = counts->sent ? counts->again_ms : UINT64_MAX;
 
     return kv_min_u64(node->memory.has_no_state ? UINT64_MAX : report_ms,
                       first ? first->due_ms : UINT64_MAX);

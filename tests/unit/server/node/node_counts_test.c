@@ -202,7 +202,7 @@ static uint64_t applied_at(unsigned node)
     return kv_machine_applied_index(kv_node_machine(cluster_node(cluster, node)));
 }
 
-static void a_report_shares_the_entry_of_a_write_unless_that_was_in_vain(void **state)
+static void a_report_shares_the_entry_of_a_write_but_waits_for_none(void **state)
 {
     const unsigned leader = start((struct cluster_options){.seed = 1, .sync_max_us = 100}, 0);
     uint64_t index;
@@ -211,18 +211,15 @@ static void a_report_shares_the_entry_of_a_write_unless_that_was_in_vain(void **
     subscribe(&seats[0], leader, 0);
     cluster_run_ms(cluster, SETTLE_MS);
     write_at(leader);
-    index = applied_at(leader);
     subscribe(&seats[1], leader, 0);
     cluster_run_ms(cluster, 2);
-    assert_int_equal(count_at(leader, 0), 1);
-    write_at(leader);
     assert_int_equal(count_at(leader, 0), 2);
-    assert_int_equal(applied_at(leader), index + 1);
 
+    index = applied_at(leader);
     cancel(&seats[0]);
-    cluster_run_ms(cluster, 8);
-    assert_int_equal(count_at(leader, 0), 1);
     write_at(leader);
+    assert_int_equal(count_at(leader, 0), 1);
+    assert_int_equal(applied_at(leader), index + 1);
     cancel(&seats[1]);
     cluster_run_ms(cluster, 2);
     assert_int_equal(count_at(leader, 0), 0);
@@ -268,8 +265,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(counts_become_exact_after_any_fault),
         cmocka_unit_test_teardown(both_answers_wait_for_the_table_but_not_for_ever, stop),
-        cmocka_unit_test_teardown(a_report_shares_the_entry_of_a_write_unless_that_was_in_vain,
-                                  stop),
+        cmocka_unit_test_teardown(a_report_shares_the_entry_of_a_write_but_waits_for_none, stop),
         cmocka_unit_test_teardown(the_leader_removes_a_silent_node_which_reports_again, stop),
         cmocka_unit_test_teardown(an_upgrade_counts_the_subscribers_from_before_it, stop),
     };
