@@ -61,7 +61,9 @@ static int encode_request_vote_result(struct kv_buf *buf,
     return kv_peer_encode(buf, &message);
 }
 
-static int encode_append_result(struct kv_buf *buf, const struct raft_append_entries_result *result)
+int kv_peer_encode_result(struct kv_buf *buf,
+                          const struct raft_append_entries_result *result,
+                          bool awaits_commits)
 {
     Kv__PeerMessage message = KV__PEER_MESSAGE__INIT;
     Kv__AppendEntriesResult body = KV__APPEND_ENTRIES_RESULT__INIT;
@@ -72,6 +74,7 @@ static int encode_append_result(struct kv_buf *buf, const struct raft_append_ent
     body.last_log_index = result->last_log_index;
     body.features = result->features;
     body.capacity = result->capacity;
+    body.awaits_commits = awaits_commits;
     message.body_case = KV__PEER_MESSAGE__BODY_APPEND_ENTRIES_RESULT;
     message.append_entries_result = &body;
     return kv_peer_encode(buf, &message);
@@ -99,7 +102,7 @@ int kv_peer_encode_raft(struct kv_buf *buf, const struct raft_message *message)
     case RAFT_REQUEST_VOTE_RESULT:
         return encode_request_vote_result(buf, &message->request_vote_result);
     case RAFT_APPEND_ENTRIES_RESULT:
-        return encode_append_result(buf, &message->append_entries_result);
+        return kv_peer_encode_result(buf, &message->append_entries_result, false);
     case RAFT_TIMEOUT_NOW:
         return encode_timeout_now(buf, &message->timeout_now);
     case RAFT_APPEND_ENTRIES:

@@ -16,6 +16,11 @@ int kv_peer_encode(struct kv_buf *buf, const Kv__PeerMessage *message) KV_MUST_C
 /* A message of the core other than AppendEntries and InstallSnapshot. */
 int kv_peer_encode_raft(struct kv_buf *buf, const struct raft_message *message) KV_MUST_CHECK;
 
+/* An AppendEntriesResult of the core, with the field that the core does not know. */
+int kv_peer_encode_result(struct kv_buf *buf,
+                          const struct raft_append_entries_result *result,
+                          bool awaits_commits) KV_MUST_CHECK;
+
 struct kv_wal_entry;
 struct kv_snapshot_descriptor;
 /* An InstallSnapshot of the core, with what it says of the file. */

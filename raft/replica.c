@@ -377,9 +377,11 @@ void kv_replica_tell_commit(struct kv_replica *r, struct kv_peer *peer)
 }
 
 /* While entries follow each other closely they tell the commit index on their way: it is told alone
- * when they have ceased (docs/adr/0008). */
+ * when they have ceased (docs/adr/0008). A peer with listeners gets it as soon as all entries are
+ * committed, and one with a read as soon as it has the entries. */
 static void tell_commits(struct kv_replica *r)
 {
+    const bool is_all_committed = raft_commit_index(&r->raft) == raft_last_index(&r->raft);
     uint64_t now = kv_replica_now_ms(r);
 
     r->notice_ms = UINT64_MAX;
@@ -388,7 +390,8 @@ static void tell_commits(struct kv_replica *r)
         uint64_t due = peer->appended_ms + KV_COMMIT_NOTICE_MS;
         struct raft_append_entries notice;
 
-        if (now >= due) {
+        if (now >= due || (peer->awaits_commits && is_all_committed) ||
+            peer->told_commit < peer->read_index) {
             kv_replica_tell_commit(r, peer);
         } else if (due < r->notice_ms && make_commit_notice(r, peer, &notice)) {
             r->notice_ms = due;

@@ -61,6 +61,8 @@ struct kv_replica_ops {
     int (*check_change)(void *arg, uint64_t machine_version, struct kv_error *ret_error);
     /* By themselves no more members become voters. NULL: KV_VOTERS_DEFAULT. */
     size_t (*voters_max)(void *arg);
+    /* Whether clients wait for what this node applies, as watches do. NULL: none ever does. */
+    bool (*awaits_commits)(void *arg);
     /* Whether the applied state allows leader leases. NULL: it never does. */
     bool (*has_leader_leases)(void *arg);
     /* Since 1970, for messages alone; NULL, or 0: nobody knows. */

@@ -273,7 +273,8 @@ static void send_read_index_result(
     result.time_ms = status == 0 ? kv_replica_read_time_ms(r) : 0;
     message.body_case = KV__PEER_MESSAGE__BODY_READ_INDEX_RESULT;
     message.read_index_result = &result;
-    /* What it waits for next. */
+    /* What it waits for next. If it has yet to acknowledge these entries, a later turn tells it. */
+    peer->read_index = index;
     kv_replica_tell_commit(r, peer);
     send_peer_message(r, peer, &message);
 }

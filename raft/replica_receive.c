@@ -361,6 +361,9 @@ static void dispatch(struct kv_replica *r,
                error.message);
         return;
     }
+    if (message->body_case == KV__PEER_MESSAGE__BODY_APPEND_ENTRIES_RESULT) {
+        peer->awaits_commits = message->append_entries_result->awaits_commits;
+    }
     if (status == 1) {
         if (!kv_guard_27_defers(r, peer, &core_message)) {
             kv_replica_receive_raft(r, peer, &core_message);

@@ -172,6 +172,18 @@ static bool says_nothing(struct kv_replica *r,
            raft_match_index(&r->raft, peer->id, &match) == 0 && match < append->prev_log_index;
 }
 
+static int encode_message(struct kv_replica *r, const struct raft_message *message)
+{
+    const struct kv_replica_ops *ops = r->options.ops;
+
+    if (message->type != RAFT_APPEND_ENTRIES_RESULT) {
+        return kv_peer_encode_raft(&r->buf, message);
+    }
+    return kv_peer_encode_result(&r->buf,
+                                 &message->append_entries_result,
+                                 ops->awaits_commits && ops->awaits_commits(r->options.arg));
+}
+
 static void send_message(struct kv_replica *r, const struct raft_message *message)
 {
     struct kv_peer *peer = kv_replica_peer(r, message->server_id);
@@ -203,7 +215,7 @@ static void send_message(struct kv_replica *r, const struct raft_message *messag
         break;
     }
     kv_buf_clear(&r->buf);
-    if (kv_peer_encode_raft(&r->buf, &copy) == 0) {
+    if (encode_message(r, &copy) == 0) {
         kv_replica_send_buf(r, peer, KV_NET_URGENT);
     }
 }
@@ -212,6 +224,7 @@ static void leave_leadership(struct kv_replica *r)
 {
     for (size_t i = 0; i < r->n_peers; i++) {
         kv_outbox_pump(&r->peers[i].outbox); /* drops AppendEntries of the former term */
+        r->peers[i].appended_ms = 0; /* the first heartbeat of a later term is never left out */
     }
 }
 

@@ -194,6 +194,7 @@ static int open_replica(struct kv_node *node, struct kv_error *ret_error)
         .peer_removed = kv_node_peer_removed,
         .check_change = kv_node_check_change,
         .voters_max = kv_node_voters_max,
+        .awaits_commits = kv_subscriptions_await_commits,
         .has_leader_leases = has_leader_leases,
         .time_ms = time_ms,
         .read_time_ms = kv_node_read_time_ms,

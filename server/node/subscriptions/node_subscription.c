@@ -661,6 +661,13 @@ void kv_subscriptions_turn(struct kv_node *node)
     serve_timers(node, at_ms);
 }
 
+bool kv_subscriptions_await_commits(void *arg)
+{
+    const struct kv_node *node = arg;
+
+    return node->subscriptions.n > 0 || !kv_dlist_is_empty(&node->channels.counts.waiters);
+}
+
 uint64_t kv_subscriptions_wake_ms(const struct kv_node *node)
 {
     const struct kv_subscriptions *subs = &node->subscriptions;

@@ -131,6 +131,8 @@ void kv_subscriptions_turn(struct kv_node *node);
 struct kv_subscription *kv_subscriptions_unchecked(const struct kv_node *node);
 /* What they keep of their requests: ranges, topics and patterns, each once. */
 uint64_t kv_subscriptions_bytes(const struct kv_node *node);
+/* For kv_replica_ops, with the node. An UNSUBSCRIBE waits for a commit too. */
+bool kv_subscriptions_await_commits(void *arg);
 /* When the next turn is due for them, ms. */
 uint64_t kv_subscriptions_wake_ms(const struct kv_node *node);
 /* Before another state takes the place of the present one: what is live was told all of that, and

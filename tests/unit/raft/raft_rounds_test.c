@@ -1,4 +1,5 @@
 /* Rounds of reads that overlap, on a leader and on a follower. The test plays node 2. */
+#include "raft/peer_codec.h"
 #include "tests/support/c/raft/replica_fixture.h"
 
 #include <setjmp.h>
@@ -222,9 +223,78 @@ static void newer_rounds_do_not_put_off_the_timeout(void **state)
 
 #define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, close_healthy_replica)
 
+static void answer_awaiting(uint64_t from_id, raft_index index)
+{
+    const struct raft_append_entries_result result = {.version = 2,
+                                                      .term = raft_current_term(&rig.replica->raft),
+                                                      .last_log_index = index,
+                                                      .features = 1,
+                                                      .capacity = KV_ROOM_ENOUGH};
+    struct kv_buf buf;
+
+    kv_buf_init(&buf, KV_KIB);
+    assert_int_equal(kv_peer_encode_result(&buf, &result, true), 0);
+    kv_replica_on_receive(rig.replica, from_id, buf.data, buf.size);
+    kv_buf_deinit(&buf);
+    replica_rig_settle(&rig);
+}
+
+static void a_peer_that_awaits_commits_gets_the_last_one_at_once(void **state)
+{
+    raft_index last;
+
+    (void)state;
+    replica_rig_lead(&rig);
+    assert_int_equal(replica_rig_propose(&rig), 0);
+    replica_rig_settle(&rig);
+    replica_rig_answer_append(&rig, 2, 0, raft_last_index(&rig.replica->raft));
+    replica_rig_answer_append(&rig, 3, 0, raft_last_index(&rig.replica->raft));
+    assert_int_equal(replica_rig_propose(&rig), 0);
+    assert_int_equal(replica_rig_propose(&rig), 0);
+    last = raft_last_index(&rig.replica->raft);
+    replica_rig_settle(&rig);
+    replica_rig_forget(&rig);
+    answer_awaiting(2, last - 1);
+    assert_null(replica_rig_sent(&rig, 2, KV__PEER_MESSAGE__BODY_APPEND_ENTRIES));
+    answer_awaiting(2, last);
+    replica_rig_answer_append(&rig, 3, 0, last);
+    assert_non_null(replica_rig_sent(&rig, 2, KV__PEER_MESSAGE__BODY_APPEND_ENTRIES));
+    assert_int_equal(replica_rig_sent(&rig, 2, KV__PEER_MESSAGE__BODY_APPEND_ENTRIES)
+                         ->append_entries->leader_commit,
+                     last);
+    assert_null(replica_rig_sent(&rig, 3, KV__PEER_MESSAGE__BODY_APPEND_ENTRIES));
+}
+
+static void a_reader_gets_the_commit_index_as_soon_as_it_has_the_entries(void **state)
+{
+    Kv__PeerMessage message = KV__PEER_MESSAGE__INIT;
+    Kv__ReadIndex request = KV__READ_INDEX__INIT;
+    raft_index last;
+
+    (void)state;
+    replica_rig_lead(&rig);
+    assert_int_equal(replica_rig_propose(&rig), 0);
+    last = raft_last_index(&rig.replica->raft);
+    replica_rig_settle(&rig);
+    replica_rig_answer_append(&rig, 2, 0, last);
+    request.id = 1;
+    message.body_case = KV__PEER_MESSAGE__BODY_READ_INDEX;
+    message.read_index = &request;
+    replica_rig_receive_other(&rig, 3, &message, kv_slice_of(NULL, 0));
+    replica_rig_settle(&rig);
+    answer_confirm(take_round());
+    replica_rig_settle(&rig);
+    assert_non_null(replica_rig_sent(&rig, 3, KV__PEER_MESSAGE__BODY_READ_INDEX_RESULT));
+    replica_rig_forget(&rig);
+    replica_rig_answer_append(&rig, 3, 0, last);
+    assert_non_null(replica_rig_sent(&rig, 3, KV__PEER_MESSAGE__BODY_APPEND_ENTRIES));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        CASE(a_reader_gets_the_commit_index_as_soon_as_it_has_the_entries),
+        CASE(a_peer_that_awaits_commits_gets_the_last_one_at_once),
         CASE(a_fast_network_has_one_round_at_a_time),
         CASE(a_quick_round_asks_the_others_only_when_it_takes_long),
         CASE(a_round_beside_writes_asks_all),
