@@ -6,7 +6,7 @@ set_property(TEST
     fault/cluster_restart fault/full_disk fault/leader_leases fault/leases fault/libkv_failover fault/libkv_follow
     fault/libkv_secured fault/stream_readers fault/topic_streams fault/turns fault/watchers integration/alerts
     integration/all_or_nothing integration/answers integration/answers_in_pieces
-    integration/backup_folder integration/backup_follow integration/bad_input integration/configure
+    integration/backup_folder integration/backup_follow integration/bad_input integration/blocked_log integration/configure
     integration/console integration/crash_loop integration/dynamodb_cluster integration/dynamodb_expressions
     integration/dynamodb_http integration/dynamodb_partiql integration/dynamodb_storage integration/dynamodb_users
     integration/etcd_watch integration/hard_moves integration/http_port integration/inspect integration/keeper_expiry
@@ -22,7 +22,7 @@ set_property(TEST
     integration/redis_types integration/redis_users integration/rejoin integration/released integration/repair_from_set
     integration/running_clients integration/second_region integration/shard_backups integration/shard_commands
     integration/shard_links integration/shard_pubsub integration/short_history integration/silent_leader
-    integration/snapshots integration/stored integration/tls integration/user_work
+    integration/snapshots integration/stored integration/timers integration/tls integration/user_work
     integration/vectors integration/work memory/counted
     memory/deletions memory/dynamodb_memory memory/memory memory/resharding memory/sizes memory/soak
     property/machine_expiry_test property/machine_list_test property/machine_packing_test

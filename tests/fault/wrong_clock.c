@@ -65,7 +65,9 @@ int clock_gettime(clockid_t clock, struct timespec *now)
 {
     int64_t ns;
 
-    if (!wrong || (clock != CLOCK_REALTIME && clock != CLOCK_MONOTONIC)) {
+    /* libuv's timers take the coarse clock where it has whole milliseconds. */
+    if (!wrong ||
+        (clock != CLOCK_REALTIME && clock != CLOCK_MONOTONIC && clock != CLOCK_MONOTONIC_COARSE)) {
         return (int)syscall(SYS_clock_gettime, clock, now);
     }
     ns = clock == CLOCK_REALTIME ? real_ns(clock) + wrong->wall_ns : monotonic_ns();
