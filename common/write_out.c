@@ -43,6 +43,25 @@ static int64_t now_ms(void)
     return now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
+int kv_sync_directory(int parent, const char *path, bool *ret_is_unsupported)
+{
+    const int fd = openat(parent, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int status;
+
+    if (fd < 0) {
+        return -errno;
+    }
+    status = fsync(fd) == 0 ? 0 : -errno;
+    (void)close(fd);
+    if (status != -EINVAL && status != -EOPNOTSUPP && status != -ENOSYS) {
+        return status;
+    }
+    if (ret_is_unsupported) {
+        *ret_is_unsupported = true;
+    }
+    return 0;
+}
+
 /* Only the sole user of a file gets a write lease. */
 static bool is_only_user(int fd)
 {
@@ -52,16 +71,9 @@ static bool is_only_user(int fd)
 static int sync_parent(int directory, const char *path)
 {
     char copy[PATH_MAX];
-    int fd, status;
 
     (void)snprintf(copy, sizeof copy, "%s", path);
-    fd = openat(directory, dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0) {
-        return -errno;
-    }
-    status = fsync(fd) == 0 ? 0 : -errno;
-    (void)close(fd);
-    return status;
+    return kv_sync_directory(directory, dirname(copy), NULL);
 }
 
 /* A journal frees blocks at its commit, hence the syncs. Closing the file frees the rest. */

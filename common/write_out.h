@@ -4,6 +4,7 @@
 
 #include "common/status.h"
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* Brings `size` bytes at `offset` from memory to the disk, in steps of KV_WRITE_OUT_BYTES. Each
@@ -15,6 +16,11 @@
  * writes it is one, which takes longer. 0 or a negative errno; after an error the file is not to be
  * trusted, even if a later sync succeeds. */
 int kv_write_out(int fd, uint64_t offset, uint64_t size) KV_MUST_CHECK;
+
+/* Syncs a directory, whose path is relative to `parent` as in openat(). Some file systems, such as
+ * shared folders of virtual machines, cannot: then it succeeds, and sets *ret_is_unsupported if
+ * that is not NULL. 0 or a negative errno. */
+int kv_sync_directory(int parent, const char *path, bool *ret_is_unsupported) KV_MUST_CHECK;
 
 /* Deletes a file as unlinkat() does. A file system that frees many blocks at once delays the syncs
  * of other files, so a large file then shrinks in steps, for up to KV_SHRINK_MS. A file that is

@@ -10,6 +10,7 @@
 #include <fnmatch.h>
 #include <limits.h>
 #include <linux/fs.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,6 +28,7 @@ struct kv_disk_posix {
     int directory;
     int lock;
     char *path;
+    atomic_bool has_warned; /* that directories cannot be synced */
 };
 
 struct kv_file {
@@ -296,22 +298,21 @@ static int disk_overwrite_in_place(void *arg, const char *path)
     return check.status;
 }
 
-static int sync_directory(int parent, const char *path)
-{
-    int fd = openat(parent, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int status;
-
-    if (fd < 0) {
-        return -errno;
-    }
-    status = result(fsync(fd));
-    close(fd);
-    return status;
-}
-
 static int disk_sync_dir(void *arg, const char *path)
 {
-    return sync_directory(((struct kv_disk_posix *)arg)->directory, path);
+    struct kv_disk_posix *disk = arg;
+    bool is_unsupported = false;
+    const int status = kv_sync_directory(disk->directory, path, &is_unsupported);
+
+    if (is_unsupported && !atomic_exchange(&disk->has_warned, true)) {
+        KV_LOG(WARN,
+               "disk",
+               "directory_sync_unsupported",
+               "directory=%s effect=\"a loss of power may lose new files, and the writes in them\" "
+               "advice=\"keep data that matters on a local file system\"",
+               disk->path);
+    }
+    return status;
 }
 
 static int64_t disk_free_bytes(void *arg)
@@ -537,12 +538,6 @@ static int path_error(struct kv_error *ret_error, const char *what, const char *
                         advice(errnum));
 }
 
-/* A new directory's name must be on disk before anything in it counts. */
-static int sync_parent(int directory)
-{
-    return sync_directory(directory, "..");
-}
-
 int kv_disk_posix_open(const char *path,
                        struct kv_disk_posix **ret_disk,
                        struct kv_error *ret_error)
@@ -571,7 +566,8 @@ int kv_disk_posix_open(const char *path,
         status = path_error(ret_error, "open", path, errno);
         goto out;
     }
-    status = is_new ? sync_parent(disk->directory) : 0;
+    /* A new directory's name must be on disk before anything in it counts. */
+    status = is_new ? disk_sync_dir(disk, "..") : 0;
     /* A parent that others own may be unreadable to us: then its keeper made it durable, or not. */
     if (status != 0 && status != -EACCES) {
         status = path_error(ret_error, "sync the parent of", path, -status);

@@ -2,6 +2,8 @@
 #define _GNU_SOURCE /* mkostemp, realpath */
 #include "client/kvctl/cli/file.h"
 
+#include "common/write_out.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -191,8 +193,6 @@ int kvctl_new_file_write(struct kvctl_new_file *file,
 int kvctl_new_file_commit(struct kvctl_new_file *file, struct kv_error *ret_error)
 {
     char *slash;
-    int number;
-    int fd;
 
     if (rename(file->path, file->target) != 0) {
         return fail(file, errno == EBUSY ? "replace the mount point" : "replace", ret_error);
@@ -204,18 +204,10 @@ int kvctl_new_file_commit(struct kvctl_new_file *file, struct kv_error *ret_erro
     } else {
         strcpy(file->path, ".");
     }
-    fd = open(file->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    errno = -kv_sync_directory(AT_FDCWD, file->path, NULL);
     file->path[0] = '\0';
-    /* A folder that may not be read, or whose file system cannot sync it, is as it is. */
-    if (fd < 0 ? errno == EACCES : fsync(fd) == 0 || errno == EINVAL) {
-        errno = 0;
-    }
-    number = errno;
-    if (fd >= 0) {
-        close(fd);
-    }
-    errno = number;
-    return number == 0 ? 0 : fail(file, "sync the directory of", ret_error);
+    /* A folder that may not be read is as it is. */
+    return errno == 0 || errno == EACCES ? 0 : fail(file, "sync the directory of", ret_error);
 }
 
 void kvctl_new_file_drop(struct kvctl_new_file *file)

@@ -2,6 +2,7 @@
 with the code of docs/operations/configuration.md, and starts once the cause is gone."""
 
 import contextlib
+import errno
 import os
 import pathlib
 import shutil
@@ -13,7 +14,7 @@ import threading
 import pytest
 
 from checksums import crc32c
-from kvcluster import HOST, KVD, PATIENCE_S, Cluster, kv, wait_until
+from kvcluster import HOST, KVD, PATIENCE_S, ROOT, Cluster, kv, wait_until
 
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="mounting a small disk needs root")
 NOBODY = 65534
@@ -220,3 +221,46 @@ def test_data_of_a_newer_format_is_refused(tmp_path):
     assert meta.read_bytes() == newer
     meta.write_bytes(before)
     serves_and_stops(tmp_path)
+
+
+@pytest.fixture
+def refuse_directory_syncs(tmp_path, monkeypatch):
+    """A function after which fsync() of a directory gives this error, in new processes."""
+    library = tmp_path / "no_directory_sync.so"
+    source = ROOT / "tests" / "support" / "volumes" / "no_directory_sync.c"
+    subprocess.run(["cc", "-shared", "-fPIC", source, "-o", library], check=True)
+
+    def refuse(number):
+        monkeypatch.setenv("LD_PRELOAD", str(library))
+        monkeypatch.setenv("KV_DIRECTORY_SYNC_ERRNO", str(number))
+        monkeypatch.setenv("ASAN_OPTIONS", "verify_asan_link_order=0", prepend=":")
+
+    return refuse
+
+
+@pytest.mark.parametrize("number", [errno.EINVAL, errno.EOPNOTSUPP])
+def test_a_folder_that_cannot_be_synced_works_with_a_warning(tmp_path, refuse_directory_syncs, number):
+    refuse_directory_syncs(number)
+    backups = tmp_path / "backups"
+    backups.mkdir()
+    with Cluster(tmp_path, 1) as cluster:
+        node = cluster.leader()
+        # Large files are deleted in steps, after a sync of their directory.
+        for i in range(4):
+            for key in b"a%d" % i, b"b%d" % i:
+                assert node.put(key, os.urandom(1000000)).code == kv.OK
+            saved = node.kvctl("snapshot", "save", backups, "--keep=1")
+            assert (saved.returncode, saved.stderr) == (0, "")
+        assert node.terminate() == 0
+        said = node.log.read_text()
+    assert said.count(" warn disk directory_sync_unsupported ") == 1 and os.strerror(number) not in said
+    assert len(os.listdir(backups)) == 1
+    restored = subprocess.run([KVD, "restore", backups, f"--data-dir={tmp_path / 'new'}"], text=True,
+                              capture_output=True, timeout=PATIENCE_S)
+    assert restored.returncode == 0 and "directory_sync_unsupported" in restored.stderr
+
+
+def test_any_other_error_of_that_sync_ends_the_start(tmp_path, refuse_directory_syncs):
+    refuse_directory_syncs(errno.EIO)
+    code, said = kvd(tmp_path / "data")
+    assert code == 2 and "Input/output error" in said

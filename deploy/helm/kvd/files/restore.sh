@@ -10,7 +10,9 @@ fi
 # After a failure the pods must not begin an empty cluster.
 touch restoring
 echo 1 >founders
-sync restoring founders .
+sync restoring founders
+# Some shared folders cannot sync a directory. kvd restore warns of that.
+sync . 2>/dev/null || sync -f .
 if [ -n "${KVD_BACKUP_REMOTE:-}" ]; then
     if [ ! -e /usr/libexec/kvd-offsite ]; then
         echo "restore.remote needs an image of 0.12.0 or newer: change image.tag" >&2
