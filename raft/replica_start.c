@@ -360,13 +360,23 @@ static int judge_log(struct kv_replica *r, struct kv_error *ret_error)
     return 0;
 }
 
+/* A node that founds its cluster begins an empty log, when its network runs already. */
+static void tell_loading(const struct kv_replica *r, bool is_loading)
+{
+    if (r->env.on_loading && !r->has_network) {
+        r->env.on_loading(r->env.on_loading_arg, is_loading);
+    }
+}
+
 int kv_replica_recover(struct kv_replica *r, struct kv_error *ret_error)
 {
     struct recovery recovery = {.replica = r, .seed = kv_env_random_u64(&r->env)};
     int status;
 
+    tell_loading(r, true);
     kv_env_run_both(
         &r->env, (struct kv_task){read_log, &recovery}, (struct kv_task){read_snapshot, &recovery});
+    tell_loading(r, false);
     status = recovery.log_status;
     if (status != 0) {
         *ret_error = recovery.log_error;

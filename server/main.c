@@ -10,7 +10,9 @@
 #include "server/api/admin/http.h"
 #include "server/api/admin/vitals.h"
 #include "server/config/config.h"
+#include "server/exit_code.h"
 #include "server/link/links.h"
+#include "server/loading.h"
 #include "server/member.h"
 #include "server/memory.h"
 #include "server/net/server.h"
@@ -40,18 +42,6 @@
 #include <unistd.h>
 #include <uv.h>
 
-/* Also in kv_config_print_help and docs/operations. */
-enum exit_code {
-    EXIT_STOPPED = 0,
-    EXIT_USAGE = 1,
-    EXIT_CANNOT_START = 2,
-    EXIT_DATA_IN_USE = 3,
-    EXIT_WRONG_DATA = 4,
-    EXIT_CORRUPT = 5,
-    EXIT_FAULT = 6,
-    EXIT_REMOVED = 7,
-};
-
 enum { PUBLISH_INTERVAL_MS = 20 };
 
 struct app {
@@ -71,6 +61,7 @@ struct app {
     struct kv_server *server;
     struct kv_http *http;
     struct kv_node *node;
+    struct kv_loading loading;
     struct kv_links links;
     uv_timer_t timer;
     uv_check_t check;
@@ -449,23 +440,6 @@ static int start_loop(struct app *app)
 
 /* ---------------------------------------------------------------- wiring */
 
-static int exit_code_of(int status)
-{
-    switch (status) {
-    case KV_IN_USE:
-        return EXIT_DATA_IN_USE;
-    case KV_WRONG_NODE:
-    case KV_UNSUPPORTED: /* what is there is of a newer version */
-        return EXIT_WRONG_DATA;
-    case KV_CORRUPT:
-        return EXIT_CORRUPT;
-    case KV_INVALID:
-        return EXIT_USAGE;
-    default:
-        return EXIT_CANNOT_START;
-    }
-}
-
 static int open_ports(struct app *app, struct kv_error *ret_error)
 {
     const struct kv_config *config = &app->config;
@@ -532,6 +506,8 @@ static int open_node(struct app *app, struct kv_error *ret_error)
         .net = kv_transport_net(app->transport),
         .clock = {&clock_ops, app},
         .run_both = kv_worker_run_both,
+        .on_loading = kv_loading_follow,
+        .on_loading_arg = &app->loading,
     };
     struct kv_node_member members[KV_MEMBERS_MAX];
     struct kv_node_options options = {
@@ -569,6 +545,8 @@ static int open_node(struct app *app, struct kv_error *ret_error)
             (struct kv_node_member){app->config.members[i].id, app->config.members[i].address};
     }
     memcpy(options.token_secret, app->users.token_secret, sizeof options.token_secret);
+    app->loading =
+        (struct kv_loading){.loop = &app->loop, .config = &app->config, .server = app->server};
     return kv_node_open(&options, &env, &app->node, ret_error);
 }
 

@@ -11,6 +11,7 @@
 
 #include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <pthread.h>
 #include <signal.h>
 #include <sys/resource.h>
@@ -180,6 +181,14 @@ void kv_process_started(void)
     (void)pthread_join(watcher, NULL);
     fill(&set);
     (void)pthread_sigmask(SIG_UNBLOCK, &set, NULL);
+}
+
+bool kv_process_has_file(const struct kv_config *config, const char *name)
+{
+    char path[KV_CONFIG_TEXT_BYTES + NAME_MAX + 2];
+
+    (void)snprintf(path, sizeof path, "%s/%s", config->data_dir, name);
+    return access(path, F_OK) == 0;
 }
 
 void kv_process_explain_data_dir(const struct kv_config *config, struct kv_disk disk)

@@ -43,5 +43,7 @@ void kv_process_explain_data_dir(const struct kv_config *config, struct kv_disk 
 /* For kv_clock_ops and kv_node_ops, whose argument they ignore. */
 uint64_t kv_process_boot_ns(void *arg);
 int64_t kv_process_unix_ms(void *arg);
+/* Tells whether the data directory has a file of this name. */
+bool kv_process_has_file(const struct kv_config *config, const char *name);
 
 #endif

@@ -6,6 +6,7 @@
 #include "raft/members/meta.h"
 #include "server/machine/snapshot/shards.h"
 #include "server/machine/store/shards/table.h"
+#include "server/process.h"
 
 #include <xxhash.h>
 
@@ -70,6 +71,11 @@ static void on_written(struct kv_job *job)
     file->has_failed = file->error.status != 0;
     file->error.status = 0;
     file->is_writing = false;
+}
+
+bool kv_shards_may_be_on(const struct kv_config *config)
+{
+    return config->sharded || kv_process_has_file(config, NAME);
 }
 
 void kv_shard_file_start(struct kv_shard_file *file, struct kv_node *node)

@@ -21,6 +21,8 @@ struct kv_shard_file {
     bool has_failed;       /* the job before */
 };
 
+/* Tells what the options and the file say before the node has read its state. Any thread. */
+bool kv_shards_may_be_on(const struct kv_config *config);
 /* Reads the file before the ports serve. Ignores one that is corrupt or of another cluster. */
 void kv_shard_file_start(struct kv_shard_file *file, struct kv_node *node);
 /* Follows each turn once the node has caught up. A failed write is only logged. */

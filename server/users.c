@@ -9,6 +9,7 @@
 #include "server/net/auth/logins.h"
 #include "server/net/auth/password.h"
 #include "server/net/auth/token.h"
+#include "server/process.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -99,14 +100,6 @@ static int take_root(struct kv_users_host *host,
     return status;
 }
 
-static bool has_data(const struct kv_config *config)
-{
-    char path[KV_CONFIG_TEXT_BYTES + 8];
-
-    kv_format(path, sizeof path, "%s/meta", config->data_dir);
-    return access(path, F_OK) == 0;
-}
-
 int kv_users_host_read(struct kv_users_host *host,
                        const struct kv_config *config,
                        struct kv_error *ret_error)
@@ -117,7 +110,7 @@ int kv_users_host_read(struct kv_users_host *host,
     const ssize_t size = path[0] ? read_file(path, text, sizeof text) : 0;
     int status = 0;
 
-    if (size == -ENOENT && has_data(config)) {
+    if (size == -ENOENT && kv_process_has_file(config, "meta")) {
         /* The operator may delete the file once the cluster has begun. */
         KV_LOG(WARN, "config", "root_password_file_missing", "path=\"%s\"", path);
     } else if (size < 0) {
@@ -227,6 +220,11 @@ static void read_on_index(struct kv_users_host *host)
         host->on_index = strtoull(text, NULL, 10);
         host->on_index += host->on_index == 0;
     }
+}
+
+bool kv_users_may_be_on(const struct kv_config *config)
+{
+    return kv_process_has_file(config, USERS_ON);
 }
 
 static int store_index(const struct kv_disk *disk, uint64_t index, struct kv_error *ret_error)

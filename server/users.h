@@ -39,6 +39,8 @@ int kv_users_host_read(struct kv_users_host *host,
 int kv_users_mark_newcomer(const struct kv_config *config,
                            const struct kv_disk *disk,
                            struct kv_error *ret_error) KV_MUST_CHECK;
+/* Tells what the data directory says before the node has read its state. Any thread. */
+bool kv_users_may_be_on(const struct kv_config *config);
 /* Before the ports serve: writes admin.key, and reads users-on. The node holds the lock of the data
  * directory. A failure is only logged: a node with a full disk must start. */
 void kv_users_host_start(struct kv_users_host *host,

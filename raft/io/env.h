@@ -251,6 +251,10 @@ struct kv_env {
     /* Runs `here` on the calling thread and `beside` on another, and waits for both. May be NULL.
      */
     void (*run_both)(struct kv_task beside, struct kv_task here);
+    /* Called before and after a node that opens reads its log and its snapshot. Until the second
+     * call it uses no worker, network or timer. May be NULL. */
+    void (*on_loading)(void *arg, bool is_loading);
+    void *on_loading_arg;
 };
 
 static inline void

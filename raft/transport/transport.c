@@ -137,6 +137,7 @@ static int net_start(void *arg, const struct kv_net_handler *handler)
 
     transport->handler = *handler;
     transport->started = true;
+    kv_acceptor_resume(&transport->acceptor);
     return 0;
 }
 

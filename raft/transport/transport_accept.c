@@ -70,7 +70,7 @@ static bool accept_one(struct kv_transport *transport)
         }
         return false;
     }
-    if (!transport->started || kv_peer_conn_start_reading(conn) != 0) {
+    if (kv_peer_conn_start_reading(conn) != 0) {
         kv_peer_conn_close(conn, false);
     }
     return true;
@@ -78,7 +78,14 @@ static bool accept_one(struct kv_transport *transport)
 
 void kv_transport_on_connection(void *arg)
 {
-    for (int i = 0; i < KV_ACCEPTS_PER_TURN && accept_one(arg); i++) {
+    struct kv_transport *transport = arg;
+
+    /* The loop runs during a long start. Peers wait in the kernel's queue. */
+    if (!transport->started) {
+        kv_acceptor_pause(&transport->acceptor);
+        return;
+    }
+    for (int i = 0; i < KV_ACCEPTS_PER_TURN && accept_one(transport); i++) {
     }
 }
 

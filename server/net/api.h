@@ -23,6 +23,7 @@ struct kv_api {
     bool is_unlisted;        /* ports-file names its port only while it is on */
     bool is_home_only; /* its clients cannot route: with shards they get home keys on shard 1 */
     bool has_brief_watches; /* none is resumed much later, so none leaves a hold on history */
+    bool serves_loading;    /* its own port answers while kv_net_thread.is_loading; others wait */
 
     /* --- how clients reach it --- */
     /* The first API of a server has the main port. Another one gets the connections of that port

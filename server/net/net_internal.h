@@ -235,6 +235,7 @@ struct kv_net_thread {
     uv_timer_t alarm; /* for calls that sleep */
     bool loop_open;
     bool running;
+    bool is_loading;         /* thread: it has no node yet (kv_server_start_loading) */
     bool leaving;            /* thread: no new connections, all have had their goodbye */
     uint64_t stopping_ms;    /* thread: when it was told to stop; 0: not yet */
     atomic_bool leave;       /* core -> thread */

@@ -651,16 +651,8 @@ int kv_server_open(const struct kv_server_options *options,
     return 0;
 }
 
-int kv_server_start(struct kv_server *server, struct kv_node *node, struct kv_error *ret_error)
+static int start_threads(struct kv_server *server, struct kv_error *ret_error)
 {
-    if (node) {
-        kv_logins_publish(server->logins, kv_node_machine(node));
-    }
-    for (struct kv_server *each = server; each; each = each->companion) {
-        each->node = node;
-        kv_server_publish_shards(each, node ? kv_node_shard_table(node) : NULL);
-        atomic_store(&each->has_node, node != NULL);
-    }
     for (unsigned i = 0; i < server->n_threads; i++) {
         int status = kv_net_thread_start(&server->threads[i]);
 
@@ -673,6 +665,35 @@ int kv_server_start(struct kv_server *server, struct kv_node *node, struct kv_er
         }
     }
     return 0;
+}
+
+int kv_server_start_loading(struct kv_server *server, bool is_closed, struct kv_error *ret_error)
+{
+    kv_server_publish(server, &(struct kv_node_status){.awaits_version = true});
+    if (is_closed) {
+        kv_logins_set_closed(server->logins, true);
+        kv_logins_publish(server->logins, NULL);
+    }
+    for (unsigned i = 0; i < server->n_threads; i++) {
+        server->threads[i].is_loading = true;
+    }
+    return start_threads(server, ret_error);
+}
+
+int kv_server_start(struct kv_server *server, struct kv_node *node, struct kv_error *ret_error)
+{
+    if (node) {
+        kv_logins_publish(server->logins, kv_node_machine(node));
+    }
+    for (struct kv_server *each = server; each; each = each->companion) {
+        each->node = node;
+        kv_server_publish_shards(each, node ? kv_node_shard_table(node) : NULL);
+        atomic_store(&each->has_node, node != NULL);
+    }
+    for (unsigned i = 0; i < server->n_threads && server->threads[i].running; i++) {
+        kv_wakeup_send(&server->threads[i].wake);
+    }
+    return server->threads[0].running ? 0 : start_threads(server, ret_error);
 }
 
 void kv_server_leave(struct kv_server *server, const char *leader_address)

@@ -49,6 +49,12 @@ int kv_server_open(const struct kv_server_options *options,
 int kv_server_start(struct kv_server *server,
                     struct kv_node *node,
                     struct kv_error *ret_error) KV_MUST_CHECK;
+/* Before kv_server_start, on the thread that runs the core's loop: serves the ports of APIs with
+ * `serves_loading`. is_closed: the node's state decides who may ask what, so nobody has rights yet.
+ */
+int kv_server_start_loading(struct kv_server *server,
+                            bool is_closed,
+                            struct kv_error *ret_error) KV_MUST_CHECK;
 /* The node is stopping: takes no new connections, tells each client to go (to leader_address, ""
  * unknown). What they ask until they have gone still reaches the node. Harmless when repeated. */
 void kv_server_leave(struct kv_server *server, const char *leader_address);

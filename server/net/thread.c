@@ -352,10 +352,29 @@ static void check_time(struct kv_conn *conn)
     }
 }
 
+static void resume_ports(struct kv_net_thread *thread)
+{
+    for (unsigned i = 0; i < KV_NET_PORTS; i++) {
+        kv_acceptor_resume(&thread->ports[i].acceptor);
+    }
+}
+
+/* The node's users are known before the first request passes. */
+static void end_loading(struct kv_net_thread *thread)
+{
+    kv_login_refresh(thread);
+    thread->is_loading = false;
+    resume_ports(thread);
+    for_each(thread, check_time);
+}
+
 static void on_wake(void *arg)
 {
     struct kv_net_thread *thread = arg;
 
+    if (thread->is_loading && atomic_load(&thread->server->has_node)) {
+        end_loading(thread);
+    }
     kv_net_thread_deliver(thread);
     if (atomic_exchange(&thread->is_tick_due, false)) {
         for_each(thread, check_time);
@@ -406,9 +425,7 @@ static void on_timer(uv_timer_t *timer)
 
     for_each(thread, check_time);
     kv_relief_tick(thread);
-    for (unsigned i = 0; i < KV_NET_PORTS; i++) {
-        kv_acceptor_resume(&thread->ports[i].acceptor);
-    }
+    resume_ports(thread);
     is_fast = thread->is_hurried || thread->n_lingering > 0 || thread->stopping_ms > 0 ||
               thread->stalled || thread->memory.has_slowed;
     uv_timer_set_repeat(timer, is_fast ? TICK_FAST_MS : TICK_MS);
@@ -456,7 +473,13 @@ bool kv_net_thread_may_log(struct kv_net_thread *thread)
 
 static void on_connection(void *arg)
 {
-    for (int i = 0; i < KV_ACCEPTS_PER_TURN && kv_conn_accept(arg); i++) {
+    struct kv_net_port *port = arg;
+
+    if (port->thread->is_loading && !port->api->serves_loading) {
+        kv_acceptor_pause(&port->acceptor);
+        return;
+    }
+    for (int i = 0; i < KV_ACCEPTS_PER_TURN && kv_conn_accept(port); i++) {
     }
 }
 

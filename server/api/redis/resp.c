@@ -384,6 +384,26 @@ static KV_INLINE int64_t read_command(struct resp_conn *resp,
                : size;
 }
 
+/* As take_words(), on a thread without a node. *size is 0 for a command that waits. */
+static KV_APART int take_while_loading(struct resp_conn *resp,
+                                       struct kv_net_batch *batch,
+                                       const struct kv_redis_words *words,
+                                       struct kv_slice in,
+                                       int64_t *size)
+{
+    switch (kv_resp_judge_loading(resp, words)) {
+    case KV_RESP_RUNS:
+        return take_words(resp, batch, words, in, size);
+    case KV_RESP_REFUSED:
+        return kv_pipeline_answer(
+            &resp->conn, kv_slice_str("-LOADING Redis is loading the dataset in memory\r\n"));
+    case KV_RESP_WAITS:
+        break;
+    }
+    *size = 0;
+    return 0;
+}
+
 static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *ret_error)
 {
     struct resp_conn *resp = resp_of(conn);
@@ -399,7 +419,8 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
         resp->lacks_watch = false;
     }
     if (status == 0 && may_take(resp) && !conn->yields && !resp->dialog.call &&
-        !(resp->client.users.are_loading && in.size > 0 && kv_pipeline_waits_for_users(conn))) {
+        !(resp->client.users.are_loading && in.size > 0 && !conn->thread->is_loading &&
+          kv_pipeline_waits_for_users(conn))) {
         struct kv_net_batch *batch = kv_net_thread_batch(conn->thread);
         struct kv_redis_words words = {0};
 
@@ -408,7 +429,8 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
             return size;
         }
         if (size > 0 && words.n > 0) {
-            status = take_words(resp, batch, &words, in, &size);
+            status = conn->thread->is_loading ? take_while_loading(resp, batch, &words, in, &size)
+                                              : take_words(resp, batch, &words, in, &size);
         } else if (!batch) {
             status = KV_NO_MEMORY;
         }

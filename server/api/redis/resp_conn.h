@@ -156,6 +156,16 @@ bool kv_resp_may_fetch_much(const struct kv_redis_call *call);
  * fetches. Otherwise notes the keys that it fetches itself. */
 bool kv_resp_waits_for_fetch(struct resp_conn *resp, const struct kv_redis_call *call);
 
+/* --- resp_loading.c --- */
+enum kv_resp_loading {
+    KV_RESP_RUNS,    /* as with a node */
+    KV_RESP_REFUSED, /* it gets LOADING */
+    KV_RESP_WAITS,   /* it stays unread until a tick */
+};
+/* Decides about a command while the thread has no node. */
+enum kv_resp_loading kv_resp_judge_loading(struct resp_conn *resp,
+                                           const struct kv_redis_words *words);
+
 /* --- resp_large_writes.c --- */
 /* Within MULTI: tells whether the command stays unread until a tick, as an EXEC without a claim. */
 bool kv_resp_exec_waits(struct resp_conn *resp, const struct kv_redis_words *words);

@@ -180,7 +180,8 @@ static bool awaits_facts(struct kv_redis_call *call)
     struct resp_conn *resp = KV_CONTAINER_OF(call->client, struct resp_conn, client);
     struct kv_server *server = call->host->arg;
 
-    if (call->client->runs_exec || call->client->slices || !server->get_status) {
+    if (call->client->runs_exec || call->client->slices || !server->get_status ||
+        resp->conn.thread->is_loading) {
         return false;
     }
     if (!call->is_partial) {
@@ -393,6 +394,7 @@ static const char *socket_of(const struct kv_config *config, unsigned *ret_mode)
 const struct kv_api kv_api_redis = {
     .name = "redis",
     .is_on = is_on,
+    .serves_loading = true,
     .protocol = &kv_protocol_redis,
     .listen = address_of,
     .socket = socket_of,

@@ -1,10 +1,16 @@
 """Real clients of redis work unchanged while leaders are killed. Each program of redis_clients/
 checks its own answers, and counts its rounds in the key of its name."""
 
+import os
+import subprocess
 import sys
 from pathlib import Path
 
-from kvcluster import HOST, WITH_REDIS, Cluster, wait_until
+import pytest
+
+from certs import Authority
+from held_start import held_start, saved_cluster
+from kvcluster import HOST, PATIENCE_S, WITH_REDIS, Cluster, wait_until
 from node_package import link_modules
 from redis.sentinel import Sentinel
 from redis_failovers import run_through_balancer, run_through_failovers
@@ -32,6 +38,24 @@ def test_clients_of_npm_behind_a_balancer(tmp_path: Path) -> None:
     link_modules(PROGRAMS, tmp_path)
     run_through_balancer(tmp_path, ["node", PROGRAMS / "node_clients.js"],
                          ["node-redis-balanced", "ioredis-balanced"])
+
+
+@pytest.mark.parametrize("password", [None, "pw"])
+def test_ioredis_waits_for_a_node_that_loads(tmp_path: Path, password: str | None) -> None:
+    link_modules(PROGRAMS, tmp_path)
+    ca = Authority(tmp_path)
+    with saved_cluster(tmp_path, "--tls=allow", *ca.node().options(), password=password) as node:
+        with held_start(node):
+            assert node.redis().call("PING").startswith(b"-LOADING")
+            client = subprocess.Popen(
+                ["node", PROGRAMS / "loading.js", str(node.ports["redis"]),
+                 *([ca.cert, password] if password else [])],
+                env={**os.environ, "NODE_PATH": str(tmp_path / "node_modules")},
+                stdout=subprocess.PIPE, text=True)
+            assert client.stdout.readline() == "connected\n"
+            if not password:
+                assert client.stdout.readline() == "loading\n"
+        assert client.communicate(timeout=PATIENCE_S)[0] == "saved\n"
 
 
 def test_a_client_of_sentinels_outlives_its_node(tmp_path: Path) -> None:

@@ -20,7 +20,7 @@ def accepts(path: Path) -> bool:
 
 @contextmanager
 def redis_server(folder: Path, program: str | Path = "redis-server",
-                 port: int = 0) -> Iterator[str]:
+                 port: int = 0, options: tuple[str, ...] = ()) -> Iterator[str]:
     """Gives the path of its socket. The default program is Debian's; newest.py has others.
     With a port it also listens on loopback."""
     if not shutil.which(program):
@@ -28,7 +28,7 @@ def redis_server(folder: Path, program: str | Path = "redis-server",
     path = folder / "redis.sock"
     process = subprocess.Popen(
         [program, "--bind", "127.0.0.1", "--port", str(port), "--unixsocket", path,
-         "--save", "", "--appendonly", "no"],
+         "--save", "", "--appendonly", "no", *options],
         cwd=folder, stdout=subprocess.DEVNULL, stdin=subprocess.DEVNULL)
     try:
         deadline = time.monotonic() + 20
