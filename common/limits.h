@@ -509,9 +509,8 @@
 #define KV_WAL_SEGMENT_BYTES_MAX \
     (1024 * KV_MIB)                          /* read whole at start; a larger file is no segment */
 #define KV_WAL_QUEUE_BYTES_MAX (64 * KV_MIB) /* handed to the log thread, not yet synced */
-#define KV_WAL_SLICE_BYTES                                                                       \
-    (256 * KV_KIB) /* zero-filled and synced at a time: with 1 MiB the log's own syncs took 4 ms \
-                    */
+#define KV_WAL_SLICE_BYTES \
+    (256 * KV_KIB) /* zero-filled in one job: reads of the log pass between */
 #define KV_WAL_SEQUENCE_SKIP \
     (1ULL << 24) /* record numbers left out at a start: lost ones had them */
 #define KV_DISK_RESERVE_BYTES                                                                  \
@@ -556,9 +555,13 @@
 #define KV_SNAPSHOT_PIECE_BYTES (1 * KV_MIB)           /* of a transfer */
 #define KV_SNAPSHOT_PIECE_BYTES_MIN \
     (64 * KV_KIB) /* asked for where the network is slow: 8 s at 64 kbit/s */
-#define KV_WRITE_OUT_BYTES \
-    (256 *                 \
-     KV_KIB) /* of a large file at a time: with 1 MiB the log's syncs took three times as long */
+/* The window of a large file (common/write_out.h). A sync of the log waits for the requests ahead
+ * of it. The least window takes 13 ms at 20 MB/s; the largest allows 800 MB/s at 10 ms. */
+#define KV_IO_STEP_BYTES (128 * KV_KIB)
+#define KV_IO_STEPS_MIN 2u
+#define KV_IO_STEPS_MAX 64u
+#define KV_IO_WINDOW_BYTES_MAX (KV_IO_STEPS_MAX * KV_IO_STEP_BYTES)
+#define KV_WRITE_OUT_BYTES (KV_IO_STEPS_MIN * KV_IO_STEP_BYTES) /* between two calls */
 #define KV_SHRINK_REST_US 5000 /* five times as long as a step: most syncs of the log meet none */
 #define KV_SHRINK_BYTES                                                                       \
     (1 * KV_MIB)                 /* of a deleted file freed at a time: about 1 ms of the disk \
@@ -567,6 +570,7 @@
 #define KV_SHRINK_MS 3000        /* then the rest is freed at once: the worker has other jobs */
 #define KV_SNAPSHOT_PART_SYNC_BYTES (1 * KV_MIB) /* received between two syncs, or more: */
 #define KV_SNAPSHOT_PART_SYNCS 64u /* of a large part: a restart repeats so much of it at most */
+#define KV_SNAPSHOT_PART_SYNC_SHARE 16u /* the syncs take about this part of the time at most */
 #define KV_SNAPSHOT_BYTES_MAX \
     (1024 * 1024 * KV_MIB)        /* no memory holds the state: a descriptor that says so lies */
 #define KV_SNAPSHOT_FILES_MAX 64u /* looked at in snap/ at a time; two and a part are normal */

@@ -24,16 +24,21 @@
 /* Log and snapshots hold all data, and the verifiers of passwords. */
 enum { FILE_MODE = 0600, DIRECTORY_MODE = 0700 };
 
+enum { LOG_IDLE_NS = 1000000000 };
+
 struct kv_disk_posix {
     int directory;
     int lock;
     char *path;
+    _Atomic uint64_t log_synced_ns;
     atomic_bool has_warned; /* that directories cannot be synced */
 };
 
 struct kv_file {
     int fd;
     struct statx inode; /* as of the opening; zeros if that was for reading */
+    bool is_bulk;
+    struct kv_io_window window;
 };
 
 /* Asks for the inode's number alone: a file whose times were read gets finer ones from Linux 6.13
@@ -52,6 +57,25 @@ static bool is_same_inode(const struct statx *a, const struct statx *b)
 static int result(int rv)
 {
     return rv < 0 ? -errno : 0;
+}
+
+static uint64_t disk_now_ns(void *arg)
+{
+    struct timespec now;
+
+    (void)arg;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
+}
+
+/* Returns the window of a bulk file, and tells it whether the log has been synced lately. */
+static struct kv_io_window *window_of(struct kv_disk_posix *disk, struct kv_file *file)
+{
+    const uint64_t synced_ns = atomic_load_explicit(&disk->log_synced_ns, memory_order_relaxed);
+
+    file->window.log =
+        disk_now_ns(disk) < synced_ns + LOG_IDLE_NS ? KV_IO_LOG_BUSY : KV_IO_LOG_IDLE;
+    return &file->window;
 }
 
 static int disk_open(void *arg, const char *path, unsigned flags, struct kv_file **ret_file)
@@ -73,7 +97,9 @@ static int disk_open(void *arg, const char *path, unsigned flags, struct kv_file
     if (flags & KV_DISK_WRITE) {
         (void)find_inode(file->fd, &file->inode);
     }
-    if (flags & KV_DISK_NO_AHEAD) {
+    file->is_bulk = flags & KV_DISK_BULK;
+    file->window.uses_kernel = flags & KV_DISK_EAGER;
+    if (file->is_bulk && !file->window.uses_kernel) {
         (void)posix_fadvise(file->fd, 0, 0, POSIX_FADV_RANDOM);
     }
     *ret_file = file;
@@ -89,11 +115,17 @@ static void disk_close(void *arg, struct kv_file *file)
 
 static int64_t disk_pread(void *arg, struct kv_file *file, void *data, size_t size, uint64_t offset)
 {
+    /* The log's segments are read whole at a start, and in small parts later. */
+    struct kv_io_window own = {.uses_kernel = true};
+    struct kv_io_window *window = file->is_bulk                   ? window_of(arg, file)
+                                  : size > KV_IO_WINDOW_BYTES_MAX ? &own
+                                                                  : NULL;
     size_t done = 0;
 
-    (void)arg;
     while (done < size) {
-        ssize_t got = pread(file->fd, (char *)data + done, size - done, (off_t)(offset + done));
+        char *to = (char *)data + done;
+        const int64_t got = window ? kv_read_step(window, file->fd, to, size - done, offset + done)
+                                   : pread(file->fd, to, size - done, (off_t)(offset + done));
 
         if (got < 0 && errno == EINTR) {
             continue;
@@ -116,8 +148,9 @@ disk_pwrite(void *arg, struct kv_file *file, const void *data, size_t size, uint
 
     (void)arg;
     while (done < size) {
-        ssize_t put =
-            pwrite(file->fd, (const char *)data + done, size - done, (off_t)(offset + done));
+        const size_t part =
+            file->is_bulk ? kv_io_step_bytes(offset + done, size - done) : size - done;
+        ssize_t put = pwrite(file->fd, (const char *)data + done, part, (off_t)(offset + done));
 
         if (put < 0 && errno == EINTR) {
             continue;
@@ -132,14 +165,18 @@ disk_pwrite(void *arg, struct kv_file *file, const void *data, size_t size, uint
 
 static int disk_datasync(void *arg, struct kv_file *file)
 {
-    (void)arg;
-    return result(fdatasync(file->fd));
+    struct kv_disk_posix *disk = arg;
+    const int status = result(fdatasync(file->fd));
+
+    if (!file->is_bulk) {
+        atomic_store_explicit(&disk->log_synced_ns, disk_now_ns(disk), memory_order_relaxed);
+    }
+    return status;
 }
 
 static int disk_write_out(void *arg, struct kv_file *file, uint64_t offset, uint64_t size)
 {
-    (void)arg;
-    return kv_write_out(file->fd, offset, size);
+    return kv_write_out(window_of(arg, file), file->fd, offset, size);
 }
 
 static void disk_forget(void *arg, struct kv_file *file, uint64_t offset, uint64_t size)
@@ -472,15 +509,6 @@ static bool disk_is_gone(void *arg, struct kv_file *file, const char *path)
     }
     return !is_same_inode(&named, &file->inode) && find_inode(file->fd, &held) &&
            !is_same_inode(&named, &held);
-}
-
-static uint64_t disk_now_ns(void *arg)
-{
-    struct timespec now;
-
-    (void)arg;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
 }
 
 static const struct kv_disk_ops ops = {

@@ -56,7 +56,7 @@ struct kv_disk_ops {
     /* Whether a new start would not find this open file at its path: it was deleted or replaced, or
      * a directory above it was. False in doubt. NULL: no file is ever gone. */
     bool (*is_gone)(void *disk, struct kv_file *file, const char *path);
-    /* Monotonic, for statistics alone; NULL: they stay 0. */
+    /* Monotonic, to measure the disk. NULL: no call takes time. */
     uint64_t (*now_ns)(void *disk);
 };
 enum {
@@ -64,9 +64,11 @@ enum {
     KV_DISK_WRITE = 1,
     KV_DISK_CREATE = 2,
     KV_DISK_EXCLUSIVE = 4,
-    /* No more is read than is asked for: large pieces that are read ahead are in the way of who
-     * waits for the same disk. */
-    KV_DISK_NO_AHEAD = 8,
+    /* The file is large, and is read or written from front to back: through the window of
+     * common/write_out.h. */
+    KV_DISK_BULK = 8,
+    /* With that, for a reader that seldom runs beside a log: the kernel may read ahead instead. */
+    KV_DISK_EAGER = 16,
 };
 
 struct kv_disk {

@@ -336,7 +336,7 @@ static int create_file(struct kv_snapshot_writer *writer, bool replaces, struct 
     if (status == 0 || status == -ENOENT) {
         status = disk->ops->open(disk->disk,
                                  writer->name,
-                                 KV_DISK_WRITE | KV_DISK_CREATE | KV_DISK_EXCLUSIVE,
+                                 KV_DISK_WRITE | KV_DISK_CREATE | KV_DISK_EXCLUSIVE | KV_DISK_BULK,
                                  &writer->file);
     }
     if (status != 0) {

@@ -79,7 +79,7 @@ open_file(struct kv_snapshot_reader *reader, uint64_t size_bytes, struct kv_erro
     const bool is_received = size_bytes > 0;
     int status = disk->ops->open(disk->disk,
                                  reader->path,
-                                 is_received ? KV_DISK_READ | KV_DISK_NO_AHEAD : KV_DISK_READ,
+                                 KV_DISK_READ | KV_DISK_BULK | (is_received ? 0 : KV_DISK_EAGER),
                                  &reader->file);
     int64_t size;
 

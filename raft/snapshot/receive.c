@@ -6,6 +6,7 @@
 
 #include "common/assert.h"
 #include "common/crc32c.h"
+#include "common/write_out.h"
 #include "raft/snapshot/internal.h"
 
 #include <errno.h>
@@ -28,6 +29,7 @@ struct kv_snapshot_receiver {
     uint64_t synced_offset;    /* as the note says */
     uint64_t out_offset;       /* on the disk up to here, but not synced */
     uint64_t forgotten_offset; /* not in memory before */
+    uint64_t next_sync_ns;     /* no sync before, except the last */
     char name[KV_SNAPSHOT_NAME_BYTES];
 };
 
@@ -104,7 +106,8 @@ static void resume(struct kv_snapshot_receiver *receiver)
     uint8_t note[NOTE_BYTES], expected[NOTE_BYTES];
     uint64_t synced;
 
-    if (disk->ops->open(disk->disk, receiver->name, KV_DISK_WRITE, &receiver->file) != 0) {
+    if (disk->ops->open(
+            disk->disk, receiver->name, KV_DISK_WRITE | KV_DISK_BULK, &receiver->file) != 0) {
         receiver->file = NULL;
         return;
     }
@@ -158,7 +161,7 @@ static int create(struct kv_snapshot_receiver *receiver, struct kv_error *ret_er
     }
     status = disk->ops->open(disk->disk,
                              receiver->name,
-                             KV_DISK_WRITE | KV_DISK_CREATE | KV_DISK_EXCLUSIVE,
+                             KV_DISK_WRITE | KV_DISK_CREATE | KV_DISK_EXCLUSIVE | KV_DISK_BULK,
                              &receiver->file);
     if (status != 0) {
         return kv_snapshot_io_error(disk, status, "create", receiver->name, ret_error);
@@ -265,6 +268,11 @@ static int given_up(const struct kv_snapshot_receiver *receiver, struct kv_error
                         receiver->name);
 }
 
+static uint64_t now_ns(const struct kv_disk *disk)
+{
+    return disk->ops->now_ns ? disk->ops->now_ns(disk->disk) : 0;
+}
+
 /* Each sync waits for the journal of the file system, and the syncs of the log wait with it. */
 static bool is_sync_due(const struct kv_snapshot_receiver *receiver)
 {
@@ -273,7 +281,8 @@ static bool is_sync_due(const struct kv_snapshot_receiver *receiver)
 
     return receiver->offset == size_bytes ||
            (unsynced_bytes >= KV_SNAPSHOT_PART_SYNC_BYTES &&
-            unsynced_bytes >= size_bytes / KV_SNAPSHOT_PART_SYNCS);
+            unsynced_bytes >= size_bytes / KV_SNAPSHOT_PART_SYNCS &&
+            now_ns(receiver->disk) >= receiver->next_sync_ns);
 }
 
 static int sync_part(struct kv_snapshot_receiver *receiver, struct kv_error *ret_error)
@@ -301,7 +310,7 @@ static int write_out(struct kv_snapshot_receiver *receiver, struct kv_error *ret
         return fail_io(receiver, status, "write", ret_error);
     }
     receiver->out_offset = receiver->offset;
-    forget_until(receiver, former);
+    forget_until(receiver, kv_written_out(receiver->offset));
     return 0;
 }
 
@@ -341,7 +350,11 @@ int kv_snapshot_receiver_add(struct kv_snapshot_receiver *receiver,
     }
     receiver->offset += piece.size;
     if (is_sync_due(receiver)) {
-        return sync_part(receiver, ret_error);
+        const uint64_t began_ns = now_ns(disk);
+
+        status = sync_part(receiver, ret_error);
+        receiver->next_sync_ns = began_ns + KV_SNAPSHOT_PART_SYNC_SHARE * (now_ns(disk) - began_ns);
+        return status;
     }
     return receiver->offset - receiver->out_offset >= KV_WRITE_OUT_BYTES
                ? write_out(receiver, ret_error)

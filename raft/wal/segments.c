@@ -142,8 +142,10 @@ static int begin_spare(struct kv_wal_chore *chore)
         }
     }
     if (status == 0) {
-        status = disk->ops->open(
-            disk->disk, KV_WAL_SPARE_UNFINISHED, KV_DISK_WRITE | KV_DISK_CREATE, &chore->file);
+        status = disk->ops->open(disk->disk,
+                                 KV_WAL_SPARE_UNFINISHED,
+                                 KV_DISK_WRITE | KV_DISK_CREATE | KV_DISK_BULK,
+                                 &chore->file);
     }
     return status;
 }
@@ -156,9 +158,12 @@ static int fill_slice(struct kv_wal_chore *chore)
     size_t size = (size_t)(left < sizeof zeros ? left : sizeof zeros);
     int status = disk->ops->pwrite(disk->disk, chore->file, zeros, size, chore->offset);
 
+    /* While a batch waits for the spare, the log has no sync to delay. */
+    if (status == 0 && !chore->urgent) {
+        status = disk->ops->write_out(disk->disk, chore->file, chore->offset, size);
+    }
     chore->offset += size;
-    /* Of a batch that waits no sync is held up. */
-    return status == 0 && !chore->urgent ? disk->ops->datasync(disk->disk, chore->file) : status;
+    return status;
 }
 
 static int finish_spare(struct kv_wal_chore *chore)

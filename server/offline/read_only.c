@@ -17,8 +17,9 @@ static int view_open(void *arg, const char *path, unsigned flags, struct kv_file
 {
     const struct kv_disk *real = real_of(arg);
 
-    return flags & KV_DISK_CREATE ? -EROFS
-                                  : real->ops->open(real->disk, path, KV_DISK_READ, ret_file);
+    return flags & KV_DISK_CREATE
+               ? -EROFS
+               : real->ops->open(real->disk, path, flags & ~KV_DISK_WRITE, ret_file);
 }
 
 static void view_close(void *arg, struct kv_file *file)

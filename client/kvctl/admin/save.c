@@ -38,6 +38,7 @@ struct save {
     struct kvctl *kvctl;
     struct kvctl_new_file file; /* "" when it goes to standard output */
     int fd;
+    struct kv_io_window window;
     XXH3_state_t *hash;
     uint8_t head[HEAD_BYTES];
     uint8_t tail[HASH_BYTES];
@@ -60,17 +61,23 @@ struct save {
 /* Sets errno. */
 static bool write_piece(struct save *save, const uint8_t *p, size_t size)
 {
+    const uint64_t written = kv_written_out(save->offset + size);
     int status;
 
-    if (!kvctl_write_all(save->fd, p, size)) {
-        return false;
+    for (size_t at = 0, n; at < size; at += n) {
+        n = kv_io_step_bytes(save->offset + at, size - at);
+        if (!kvctl_write_all(save->fd, p + at, n)) {
+            return false;
+        }
     }
     if (!save->file.path[0]) {
         return true;
     }
-    status = kv_write_out(save->fd, save->offset, size);
+    status = kv_write_out(&save->window, save->fd, save->offset, size);
     /* The memory of what is on the disk serves the next pieces, which costs less than fresh one. */
-    (void)posix_fadvise(save->fd, 0, (off_t)(save->offset + size), POSIX_FADV_DONTNEED);
+    if (written > 0) {
+        (void)posix_fadvise(save->fd, 0, (off_t)written, POSIX_FADV_DONTNEED);
+    }
     errno = -status;
     return status == 0;
 }

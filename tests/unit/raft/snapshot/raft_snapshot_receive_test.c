@@ -126,6 +126,50 @@ static void a_transfer_gives_the_same_file(void **state)
     transfer_deinit(&transfer);
 }
 
+static const struct kv_disk_ops *plain_ops;
+static uint64_t clock_ms, n_syncs;
+
+static uint64_t slow_now_ns(void *disk)
+{
+    (void)disk;
+    return clock_ms * 1000000;
+}
+
+static int slow_datasync(void *disk, struct kv_file *file)
+{
+    clock_ms += 40;
+    n_syncs++;
+    return plain_ops->datasync(disk, file);
+}
+
+/* A MiB takes 100 ms to come. */
+static void slow_syncs_of_a_part_are_rare(void **state)
+{
+    struct transfer transfer;
+    struct kv_disk_ops ops;
+    struct kv_disk disk;
+
+    (void)state;
+    transfer_init(&transfer);
+    disk = *fake_disk_ops(transfer.to);
+    plain_ops = disk.ops;
+    ops = *plain_ops;
+    ops.now_ns = slow_now_ns;
+    ops.datasync = slow_datasync;
+    disk.ops = &ops;
+    assert_int_equal(
+        kv_snapshot_receiver_open(&disk, &transfer.descriptor, &transfer.receiver, &transfer.error),
+        0);
+    for (uint64_t end = KV_MIB; end <= 12 * KV_MIB; end += KV_MIB) {
+        clock_ms += 100;
+        assert_int_equal(send_until(&transfer, end), 0);
+    }
+    assert_int_equal(n_syncs, 2);
+    assert_int_equal(send_until(&transfer, transfer.descriptor.size_bytes), 0);
+    assert_int_equal(n_syncs, 3);
+    transfer_deinit(&transfer);
+}
+
 static void a_transfer_goes_on_where_it_was_synced(void **state)
 {
     struct transfer transfer;
@@ -405,6 +449,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_transfer_gives_the_same_file),
         cmocka_unit_test(a_transfer_goes_on_where_it_was_synced),
+        cmocka_unit_test(slow_syncs_of_a_part_are_rare),
         cmocka_unit_test(a_part_has_a_durable_name_wherever_its_first_receiver_ended),
         cmocka_unit_test(a_part_with_a_damaged_note_is_begun_anew),
         cmocka_unit_test(pieces_come_in_order),
