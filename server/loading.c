@@ -8,8 +8,6 @@
 
 #include <errno.h>
 #include <poll.h>
-#include <stdio.h>
-#include <unistd.h>
 
 /* As long as a command waits for a node that has not read its users. */
 enum { SHORT_START_MS = 3000 };
@@ -39,8 +37,8 @@ static void run(void *arg)
     if (kv_server_start_loading(loading->server,
                                 kv_users_may_be_on(config) || kv_shards_may_be_on(config),
                                 &error) != 0) {
-        fprintf(stderr, "kvd: %s\n", error.message);
-        _exit(EXIT_CANNOT_START);
+        kv_log_say("kvd: %s", error.message);
+        kv_log_exit(EXIT_CANNOT_START);
     }
     uv_run(loading->loop, UV_RUN_DEFAULT);
 }
