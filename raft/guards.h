@@ -6,7 +6,8 @@
  * of demotions, which kvd does not have. Guard 18 (what is proposed but not committed is bounded)
  * is kv_guard_18_may_propose; guard 19 (order per peer and connection, nothing older re-sent) is
  * kept by the outbox and the transport; guard 20 has its timer half here. Guard 21 lets a leader's
- * pipelines be. Guards 26 to 31 are of leader leases (raft/leader_lease.h). */
+ * pipelines be. Guards 26 to 31 are of leader leases (raft/leader_lease.h), guards 32 and 33
+ * of stalled disks (raft/stall.c). */
 #ifndef KV_RAFT_GUARDS_H
 #define KV_RAFT_GUARDS_H
 

@@ -14,6 +14,16 @@ static uint64_t bytes_after(const struct kv_replica *r, uint64_t index)
     return kv_wal_bytes_from(r->wal, index + 1);
 }
 
+static bool is_stalled(const struct kv_replica *r, uint64_t id)
+{
+    for (size_t i = 0; i < r->n_peers; i++) {
+        if (r->peers[i].id == id) {
+            return kv_replica_peer_is_stalled(r, &r->peers[i]);
+        }
+    }
+    return id == r->options.node_id && r->stall.status.is_stalled;
+}
+
 size_t kv_replica_look_at_members(const struct kv_replica *r,
                                   struct kv_member_status ret_members[KV_MEMBERS_MAX])
 {
@@ -32,6 +42,7 @@ size_t kv_replica_look_at_members(const struct kv_replica *r,
             .is_voter = member->is_voter,
             .stays = member->stays,
             .is_connected = kv_replica_is_connected(r, member->id),
+            .is_stalled = is_stalled(r, member->id),
         };
         if (kv_replica_is_leader(r) && match < last) {
             ret_members[i].behind_entries = last - match;

@@ -10,11 +10,21 @@
 
 struct kv_replica;
 
+/* What stalled disks do to this node (raft/stall.c). */
+struct kv_stall_status {
+    uint64_t wait_ms;   /* of its oldest unsynced write, since the last sync ended; 0: none waits */
+    bool is_stalled;    /* its own disk */
+    bool blocks_reads;  /* for that reason it can serve no linearizable read */
+    bool blocks_writes; /* some disk is stalled, and the other connected voters are no quorum */
+    uint64_t handovers; /* that it has begun for its stalled disk */
+};
+
 struct kv_member_status {
     uint64_t id;
     bool is_voter;
     bool stays;        /* a standby that never votes */
     bool is_connected; /* with this node, which is connected with itself */
+    bool is_stalled;   /* its disk */
     /* Of the log, what the member has not stored. On the leader; 0 on the others. */
     uint64_t behind_entries;
     uint64_t behind_bytes; /* with the snapshot, if it needs that; roughly */

@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/format.h"
+#include "common/math/min_max.h"
 #include "common/reached.h"
 #include "raft/members/joining.h"
 #include "raft/peer_codec.h"
@@ -227,7 +228,10 @@ uint64_t kv_replica_inflight_bytes(const struct kv_replica *r)
 
 bool kv_replica_log_takes(const struct kv_replica *r)
 {
-    return !kv_wal_is_full(r->wal) && r->n_pending + KV_APPEND_ENTRIES_MAX < KV_PENDING_WRITES_MAX;
+    const size_t most = r->options.unsynced_writes_max;
+
+    return !kv_wal_is_full(r->wal) &&
+           r->n_pending < (most ? most : KV_PENDING_WRITES_MAX - KV_APPEND_ENTRIES_MAX);
 }
 
 bool kv_replica_can_propose(const struct kv_replica *r, size_t size)
@@ -286,8 +290,9 @@ uint64_t kv_replica_choose_successor(struct kv_replica *r, enum kv_room room)
         const struct kv_peer *peer = kv_replica_peer(r, server->id);
         raft_index match;
 
-        if (server->role == RAFT_VOTER && peer && peer->outbox.connected && peer->room >= room &&
-            !peer->is_unfit && raft_match_index(&r->raft, server->id, &match) == 0 &&
+        if (server->role == RAFT_VOTER && peer && kv_replica_peer_can_store(r, peer) &&
+            peer->room >= room && !peer->is_unfit &&
+            raft_match_index(&r->raft, server->id, &match) == 0 &&
             (best == 0 || match > best_match)) {
             best = server->id;
             best_match = match;
@@ -299,6 +304,7 @@ uint64_t kv_replica_choose_successor(struct kv_replica *r, enum kv_room room)
 int kv_replica_transfer(struct kv_replica *r, uint64_t to_id)
 {
     struct raft_event event = {.type = RAFT_TRANSFER};
+    const struct kv_peer *peer;
     int rv;
 
     if (!kv_replica_is_leader(r)) {
@@ -308,7 +314,8 @@ int kv_replica_transfer(struct kv_replica *r, uint64_t to_id)
         return KV_BUSY;
     }
     event.transfer.server_id = to_id ? to_id : kv_replica_choose_successor(r, KV_ROOM_NONE);
-    if (event.transfer.server_id == 0 || !kv_replica_is_connected(r, event.transfer.server_id)) {
+    peer = kv_replica_peer(r, event.transfer.server_id);
+    if (!peer || !kv_replica_peer_can_store(r, peer)) {
         return KV_NOT_FOUND;
     }
     rv = kv_replica_step(r, &event);
@@ -473,6 +480,7 @@ bool kv_replica_turn(struct kv_replica *r)
         kv_snapshots_turn(&r->snapshots, kv_replica_snapshot_makes_room(r));
         kv_replica_space_turn(r);
         tell_commits(r);
+        kv_replica_stall_turn(r);
         tell_owner(r);
     }
     kv_wal_flush(r->wal);
@@ -594,7 +602,7 @@ uint64_t kv_replica_deadline_ms(const struct kv_replica *r)
         deadline = reads < deadline ? reads : deadline;
         deadline = r->notice_ms < deadline ? r->notice_ms : deadline;
     }
-    return deadline;
+    return kv_min_u64(deadline, kv_replica_stall_deadline_ms(r));
 }
 
 void kv_replica_end(struct kv_replica *r)
@@ -663,6 +671,8 @@ void kv_replica_status(const struct kv_replica *r, struct kv_replica_status *ret
                                          ? r->term_start
                                          : r->first_told_commit;
         ret_status->last_index = r->cache.last_index;
+        ret_status->stored_index = r->raft.last_stored;
+        ret_status->stall = r->stall.status;
         ret_status->transferring = raft_transferee(&r->raft) != 0;
     }
     if (r->is_log_gone && r->dead) {

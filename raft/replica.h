@@ -13,6 +13,7 @@
 #include "proto/peer.pb-c.h"
 #include "raft/confirm.h"
 #include "raft/io/env.h"
+#include "raft/member_status.h"
 #include "raft/members/members.h"
 #include "raft/snapshot/state.h"
 #include "raft/wal/wal.h"
@@ -104,8 +105,9 @@ struct kv_replica_options {
     uint64_t snapshot_log_bytes; /* applied since the last snapshot, then a new one; 0: default */
     /* of a job of the snapshot worker, and of a piece of a transfer at most; 0: defaults */
     size_t snapshot_slice_bytes;
-    size_t entry_cache_bytes; /* beyond it entries are read back from the log; 0: default */
-    const struct kv_env *env; /* borrowed for the replica's life */
+    size_t entry_cache_bytes;   /* beyond it entries are read back from the log; 0: default */
+    size_t unsynced_writes_max; /* for tests: the log is full with so many; 0: default */
+    const struct kv_env *env;   /* borrowed for the replica's life */
     const struct kv_replica_ops *ops;
     void *arg;
 };
@@ -145,7 +147,8 @@ int64_t kv_replica_read_time_ms(const struct kv_replica *replica);
 bool kv_replica_has_lease(const struct kv_replica *replica);
 
 /* Leader: hands over to `to_id`, or to the most advanced connected voter (0).
- * KV_NOT_LEADER, KV_BUSY (one is under way), KV_NOT_FOUND (no such voter, or none connected). */
+ * KV_NOT_LEADER, KV_BUSY (one is under way), KV_NOT_FOUND (no such voter, or none that is
+ * connected and has a working disk). */
 int kv_replica_transfer(struct kv_replica *replica, uint64_t to_id) KV_MUST_CHECK;
 
 /* The members of the newest configuration in the log; none before there is a log. Borrowed until
@@ -248,6 +251,7 @@ struct kv_replica_status {
     uint64_t catch_up_index;
     uint64_t applied_index;
     uint64_t last_index;
+    uint64_t stored_index; /* synced here */
     bool transferring;
     uint64_t elections; /* started by this node */
     uint64_t confirm_rounds;
@@ -268,6 +272,7 @@ struct kv_replica_status {
     bool has_room;               /* leader: what grows may be admitted */
     bool needs_room;             /* leader: its disk, or too many others, are tight or short */
     bool can_write;              /* leader: anything may */
+    struct kv_stall_status stall;
     /* The files of the log are gone. The replica has left consensus for good, and applies nothing.
      */
     bool is_data_gone;

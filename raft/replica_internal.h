@@ -30,6 +30,15 @@ struct kv_pending_write {
 /* Writes that wait for their sync; each turn adds few, group commit takes all. */
 #define KV_PENDING_WRITES_MAX 4096u
 
+/* What a peer has reported of its disk, and asked of ours (stall.c). */
+struct kv_peer_disk {
+    uint64_t stalled_until_ms; /* its report of a stall holds so long, unless it is repeated */
+    bool has_reported;         /* since this node's probe began */
+    uint64_t synced_probe;
+    uint64_t own_probe;    /* its newest probe for which this node has written a record ... */
+    uint64_t own_sequence; /* ... with this write sequence */
+};
+
 /* A place for a peer: it stays where it is while the peer has it, since jobs point to it. */
 struct kv_peer {
     uint64_t id;                                /* 0: nobody has the place */
@@ -49,7 +58,8 @@ struct kv_peer {
     bool awaits_commits;  /* as its last result said */
     uint64_t offered_ms;  /* a snapshot was last offered to it; 0: never */
     enum kv_room room;    /* as it said last */
-    bool is_unfit;        /* leadership is not handed to it */
+    struct kv_peer_disk disk;
+    bool is_unfit; /* leadership is not handed to it */
     /* That we led, with entries that it had acknowledged, when the connection was made (guard 25);
      * 0: none. */
     uint64_t connected_term;
@@ -79,6 +89,19 @@ struct kv_space_check {
     uint64_t spare_bytes; /* of the snapshots when the look began */
     uint64_t n_segments;  /* that the log had at the last look */
     bool under_way;
+};
+
+/* Watches the syncs of the log (stall.c). */
+struct kv_stall {
+    struct kv_stall_status status;
+    uint64_t limit_ms; /* the sync that the log waits for is stalled after so long; 0: none waits */
+    uint64_t syncs;    /* of the log, at the last look */
+    uint64_t looked_ms;
+    uint64_t reported_ms;
+    uint64_t peers_until_ms; /* no peer's report of a stall holds longer */
+    uint64_t probe;          /* of a leader whose sync is late: when it began to ask; 0: none */
+    uint64_t probe_index;    /* its last index then */
+    uint64_t no_quorum_ms;   /* when the others last lacked a quorum, or a handover was tried */
 };
 
 /* The members as the core has them (replica_members.c). */
@@ -173,6 +196,7 @@ struct kv_replica {
     struct kv_space_check space_check;
     enum kv_room room;  /* of our own disk */
     int64_t free_bytes; /* of it, at the last look; below 0: not known */
+    struct kv_stall stall;
 
     uint64_t last_now_ms;
     uint64_t on_time_ms; /* of the last kv_replica_on_time: turns must not put the timer off */
@@ -202,7 +226,7 @@ bool kv_replica_is_leader(const struct kv_replica *r);
 void kv_replica_tell_commit(struct kv_replica *r, struct kv_peer *peer);
 /* Has the log room for another batch of entries, or does the disk lag too far behind? */
 bool kv_replica_log_takes(const struct kv_replica *r);
-/* The connected voter with the longest log and at least so much room, or 0. */
+/* The voter with the longest log that can store entries and has at least so much room, or 0. */
 uint64_t kv_replica_choose_successor(struct kv_replica *r, enum kv_room room);
 
 /* replica_snapshot.c: the replica's side of raft/snapshot/snapshots.h */
@@ -253,10 +277,24 @@ void kv_replica_note_room(struct kv_peer *peer, const struct raft_append_entries
  * leader stays known, hears from us, and learns how much room we have. The caller frees the
  * entries. */
 void kv_replica_refuse_entries(struct kv_replica *r, struct raft_append_entries *append);
-/* Has the core's timeout come for a node without room? It waits on, but has no leader any more. */
+/* False: this node neither campaigns nor accepts a transfer. */
+bool kv_replica_may_lead(const struct kv_replica *r);
+/* Has the core's timeout come for a node that must not campaign yet? It has no leader any more. */
 bool kv_replica_is_patient(const struct kv_replica *r, uint64_t now_ms);
 /* The core's timeout. A node without room lets others campaign first, and a promise delays it. */
 uint64_t kv_replica_election_deadline_ms(const struct kv_replica *r);
+
+/* stall.c */
+/* Uses the time that the turn has last read. */
+void kv_replica_stall_turn(struct kv_replica *r);
+uint64_t kv_replica_stall_deadline_ms(const struct kv_replica *r);
+void kv_replica_receive_disk_report(struct kv_replica *r,
+                                    struct kv_peer *peer,
+                                    const Kv__DiskReport *theirs);
+bool kv_replica_peer_is_stalled(const struct kv_replica *r, const struct kv_peer *peer);
+/* Tells whether a peer is connected and reports no stall. While this node probes, the peer must
+ * also have synced since then. */
+bool kv_replica_peer_can_store(const struct kv_replica *r, const struct kv_peer *peer);
 
 /* replica_found.c: until identity.cluster_id is known there is no log (r->wal) */
 int kv_replica_identify(struct kv_replica *r, struct kv_error *ret_error) KV_MUST_CHECK;

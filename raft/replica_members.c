@@ -315,7 +315,9 @@ void kv_replica_on_removed(void *arg, uint64_t peer_id)
         date_of(r->options.ops->time_ms(r->options.arg), date);
     }
     /* Else the next start hears it again. */
-    if (kv_joining_note_removed(&r->env.disk, date, &error) != 0) {
+    if (r->stall.status.is_stalled) {
+        KV_LOG(WARN, "raft", "removal_not_noted", "reason=\"the disk is stalled\"");
+    } else if (kv_joining_note_removed(&r->env.disk, date, &error) != 0) {
         KV_LOG(WARN, "raft", "removal_not_noted", "reason=\"%s\"", error.message);
     }
     /* Clients are sent there: it leads, or knows who does. */

@@ -326,7 +326,8 @@ void kv_replica_receive_raft(struct kv_replica *r,
         }
     }
     /* Who may not lead is not made to. */
-    if (is_late(r, peer, message) || (message->type == RAFT_TIMEOUT_NOW && r->is_unfit)) {
+    if (is_late(r, peer, message) ||
+        (message->type == RAFT_TIMEOUT_NOW && !kv_replica_may_lead(r))) {
         KV_REACHED("guard-10-13-late");
         return;
     }
@@ -394,6 +395,9 @@ static void dispatch(struct kv_replica *r,
         break;
     case KV__PEER_MESSAGE__BODY_ENTRIES_LOST:
         receive_lost(r, peer, message->entries_lost);
+        break;
+    case KV__PEER_MESSAGE__BODY_DISK_REPORT:
+        kv_replica_receive_disk_report(r, peer, message->disk_report);
         break;
     default:
         r->options.ops->receive(r->options.arg, peer->id, message, bulk);

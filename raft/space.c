@@ -224,9 +224,15 @@ void kv_replica_refuse_entries(struct kv_replica *r, struct raft_append_entries 
     append->prev_log_term = commit ? kv_terms_of(&r->terms, commit) : 0;
 }
 
+/* Guard 32 for a stalled disk: the vote of a candidate must be synced. */
+bool kv_replica_may_lead(const struct kv_replica *r)
+{
+    return !r->is_unfit && !r->stall.status.is_stalled;
+}
+
 bool kv_replica_is_patient(const struct kv_replica *r, uint64_t now_ms)
 {
-    return (r->room == KV_ROOM_NONE || r->is_unfit) && r->raft.state == RAFT_FOLLOWER &&
+    return (r->room == KV_ROOM_NONE || !kv_replica_may_lead(r)) && r->raft.state == RAFT_FOLLOWER &&
            raft_timeout(&r->raft) <= now_ms;
 }
 
@@ -234,7 +240,7 @@ uint64_t kv_replica_election_deadline_ms(const struct kv_replica *r)
 {
     uint64_t deadline = raft_timeout(&r->raft);
 
-    if (r->is_unfit && r->raft.state != RAFT_LEADER) {
+    if (!kv_replica_may_lead(r) && r->raft.state != RAFT_LEADER) {
         return UINT64_MAX;
     }
     if (r->room == KV_ROOM_NONE && r->raft.state == RAFT_FOLLOWER) {

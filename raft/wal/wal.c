@@ -712,6 +712,20 @@ bool kv_wal_is_out_of_room(const struct kv_wal *wal)
     return wal->spare == KV_WAL_SPARE_NO_ROOM;
 }
 
+struct kv_wal_wait kv_wal_wait(const struct kv_wal *wal)
+{
+    const struct kv_wal_batch *batch =
+        wal->batch_under_way ? wal->batch_under_way : wal->first_batch;
+    struct kv_wal_wait wait = {.syncs = wal->stats.syncs};
+
+    if (batch && !wal->is_dead && !kv_wal_is_out_of_room(wal)) {
+        const bool awaits_spare = batch != wal->batch_under_way && batch->begins;
+
+        wait.bytes = kv_wal_batch_bytes(batch) + (awaits_spare ? wal->segment_bytes : 0);
+    }
+    return wait;
+}
+
 bool kv_wal_is_idle(const struct kv_wal *wal)
 {
     return !wal->batch_under_way && !wal->first_batch && !wal->chore.under_way && !wal->reads &&

@@ -117,6 +117,12 @@ void kv_wal_release(struct kv_wal *wal, uint64_t index);
 bool kv_wal_is_full(const struct kv_wal *wal);
 /* It stands still: there is no room for the next segment. */
 bool kv_wal_is_out_of_room(const struct kv_wal *wal);
+/* The oldest writes that are not synced. */
+struct kv_wal_wait {
+    uint64_t bytes; /* that the disk must write for them; 0: none wait, or they wait for room */
+    uint64_t syncs; /* that have ended so far */
+};
+struct kv_wal_wait kv_wal_wait(const struct kv_wal *wal);
 bool kv_wal_is_idle(const struct kv_wal *wal);
 uint64_t kv_wal_first_index(const struct kv_wal *wal);
 uint64_t kv_wal_last_index(const struct kv_wal *wal); /* written or queued */
