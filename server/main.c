@@ -661,13 +661,16 @@ static void close_handle(uv_handle_t *handle, void *arg)
     }
 }
 
-/* An orderly end: the clients have gone; then peers are told, then files are closed. */
+/* An orderly end, after the clients have gone. The ports close before any wait for the disk. */
 static void stop(struct app *app)
 {
-    kv_users_host_stop(&app->users);
     kv_http_close(app->http);
     uv_check_stop(&app->check);
     kv_transport_close(app->transport, NULL, NULL);
+    if (kv_node_is_stalled(app->node)) {
+        KV_LOG(WARN, "kvd", "stop_waits_for_disk", "directory=%s", app->config.data_dir);
+    }
+    kv_users_host_stop(&app->users);
     kv_security_close(&app->security);
     kv_worker_stop(app->log_worker);
     kv_worker_stop(app->file_worker);

@@ -287,7 +287,8 @@ static void follow_mode(struct kv_users_host *host, const struct kv_node *node)
                            (applied == host->on_index && applied > 0 && !is_on) ||
                            (applied == 0 && host->root_verifier[0]);
 
-    if (!is_closed && is_on != (host->on_index != 0)) {
+    /* The file is written on the core, so it waits for the end of a stall. */
+    if (!is_closed && is_on != (host->on_index != 0) && !kv_node_is_stalled(node)) {
         write_on_index(host, is_on ? applied : 0);
     }
     if (is_on && !host->was_on) {
@@ -325,7 +326,7 @@ void kv_users_host_start(struct kv_users_host *host,
 
 void kv_users_host_turn(struct kv_users_host *host, struct kv_node *node)
 {
-    if (host->on_index == NOT_KNOWN) {
+    if (host->on_index == NOT_KNOWN && !kv_node_is_stalled(node)) {
         follow_catch_up(host, node);
     }
     follow_mode(host, node);
@@ -333,7 +334,8 @@ void kv_users_host_turn(struct kv_users_host *host, struct kv_node *node)
         save_users(host, node);
     }
     if (host->generation != 0 &&
-        host->generation != kv_tls_keeper_generation(host->parts.security->keeper)) {
+        host->generation != kv_tls_keeper_generation(host->parts.security->keeper) &&
+        !kv_node_is_stalled(node)) {
         write_admin_key(host);
     }
 }

@@ -17,6 +17,9 @@
 
 enum kind {
     DATA_GONE,
+    DISK_STALLED,
+    PEER_DISK_STALLED,
+    WRITES_STALLED,
     STORE_FULL,
     STORE_NEARLY_FULL,
     LIMIT_ABOVE_MEMORY,
@@ -32,6 +35,9 @@ enum kind {
 /* The log and the alerts know a kind by its name. */
 static const char *const names[KV_WARNING_KINDS] = {
     [DATA_GONE] = "data-directory-gone",
+    [DISK_STALLED] = "disk-stalled",
+    [PEER_DISK_STALLED] = "peer-disk-stalled",
+    [WRITES_STALLED] = "writes-stalled",
     [STORE_FULL] = "store-full",
     [STORE_NEARLY_FULL] = "store-nearly-full",
     [LIMIT_ABOVE_MEMORY] = "data-limit-above-memory",
@@ -93,6 +99,34 @@ static unsigned count(const struct kv_warning_list *list, enum kind kind)
 }
 
 /* ---------------------------------------------------------------- the troubles */
+
+/* kvctl and the console know these texts by their first words. */
+static void look_at_disks(const struct kv_warnings *warnings,
+                          const struct kv_node_status *status,
+                          struct kv_warning_list *found)
+{
+    const char *writes = status->stall.blocks_writes ? "" : "; writes commit without it";
+
+    for (size_t i = 0; i < status->n_members; i++) {
+        const uint64_t id = status->members[i].id;
+
+        if (status->members[i].is_stalled && id == status->node_id) {
+            add(found,
+                DISK_STALLED,
+                "the disk of node %" PRIu64 " is stalled: check the volume of %.100s%s",
+                id,
+                warnings->config->data_dir,
+                writes);
+        } else if (status->members[i].is_stalled) {
+            add(found, PEER_DISK_STALLED, "the disk of node %" PRIu64 " is stalled%s", id, writes);
+        }
+    }
+    if (status->stall.blocks_writes) {
+        add(found,
+            WRITES_STALLED,
+            "no write can commit: no quorum of the voters has working disks");
+    }
+}
 
 static void look_at_store(const struct kv_warning_list *before,
                           const struct kv_machine_settings *settings,
@@ -328,6 +362,7 @@ look(struct kv_warnings *warnings, const struct kv_node *node, const struct kv_n
             "more: save a backup before you stop it",
             warnings->config->data_dir);
     }
+    look_at_disks(warnings, status, &found);
     look_at_store(&warnings->current, &status->settings, kept_bytes - evictable_bytes, &found);
     look_at_memory(warnings, status, &found);
     look_at_delays(warnings, status, &found);

@@ -4,7 +4,8 @@
 # A plain tests/run leaves these out. Each takes about ten CPU seconds or more.
 set_property(TEST
     fault/cluster_restart fault/full_disk fault/leader_leases fault/leases fault/libkv_failover fault/libkv_follow
-    fault/libkv_secured fault/stream_readers fault/topic_streams fault/turns fault/watchers integration/alerts
+    fault/libkv_secured fault/stalled_disks
+    fault/stream_readers fault/topic_streams fault/turns fault/watchers integration/alerts
     integration/all_or_nothing integration/answers integration/answers_in_pieces
     integration/backup_folder integration/backup_follow integration/bad_input integration/blocked_log integration/configure
     integration/console integration/crash_loop integration/dynamodb_cluster integration/dynamodb_expressions

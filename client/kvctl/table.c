@@ -51,9 +51,12 @@ static const struct kvctl_command cluster_commands[] = {
      .run = kvctl_run_status},
     {.name = "health",
      .arguments = "",
+     .options = KVCTL_OPTIONS(KVCTL_WRITES),
      .columns = "ENDPOINT\tHEALTH",
      .summary = "check whether each endpoint answers a linearizable read",
-     .details = "The exit code is 0 if all endpoints answer, and 3 if one does not.",
+     .details =
+         "The exit code is 0 if all endpoints answer, and 3 if one does not. Standard error names "
+         "stalled disks.\n--writes asks each node what it knows, and writes nothing.",
      .example = "kvctl health",
      .run = kvctl_run_health},
     {.name = "member list",

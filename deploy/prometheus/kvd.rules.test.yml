@@ -192,6 +192,19 @@ tests:
         exp_samples: [{labels: '{instance="b"}', value: 1}]
       - {eval_time: 18m, expr: 'ALERTS{alertname="KvdDataLimitAboveMemory"}'}
 
+  - name: "KvdDiskStalled: a stall that lasts, and not a short one"
+    interval: 1m
+    input_series:
+      - {series: 'kvd_leader{job="kvd", instance="a"}', values: "1x100"}
+      - {series: 'kvd_disk_stalled{job="kvd", instance="a"}', values: "0x20"}
+      - {series: 'kvd_disk_stalled{job="kvd", instance="b"}', values: "0x4 1x5 0x10"}
+    promql_expr_test:
+      - {eval_time: 5m, expr: 'ALERTS{alertstate="firing"}'}
+      - eval_time: 6m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples: [{labels: '{alertname="KvdDiskStalled", instance="b"}', value: 1}]
+      - {eval_time: 12m, expr: 'ALERTS'}
+
   - name: "KvdStoreNearlyFull, KvdStoreFull: one after the other, and once for all nodes"
     interval: 1m
     input_series:

@@ -110,6 +110,16 @@ groups:
           description: "The node has stopped serving. Save a backup before you stop it."
           runbook: docs/operations/alerts.md#kvddatadirectorygone
 
+      - alert: KvdDiskStalled
+        expr: |
+          kvd_disk_stalled == 1
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is stalled"
+          description: "The node stores nothing, and does not count for a quorum."
+          runbook: docs/operations/alerts.md#kvddiskstalled
+
       - alert: KvdStoreFull
         expr: |
           max by (job) (kvd_warnings{kind="store-full"}) > 0

@@ -85,6 +85,8 @@ struct kv_protocol {
                     int status,
                     const char *message,
                     const char *leader_address);
+    /* Its refusals name the leader, so its clients change nodes without a goodbye. */
+    bool has_hints;
     /* The client has shut down its sending side, and still waits for answers. The protocol ends the
      * connection after these. NULL: the connection is closed at once. */
     void (*half_close)(struct kv_conn *conn);

@@ -137,6 +137,17 @@ static KV_APART struct kv_slice render_packed(struct kv_net_answers *answers,
     return kv_buf_slice(to);
 }
 
+/* A client of another protocol reaches another node only by a new connection. One that only writes
+ * may stay, since this node forwards its writes. */
+static void leave_stalled_node(struct kv_conn *conn)
+{
+    if (!conn->protocol->has_hints && kv_conn_is_open(conn) &&
+        kv_net_thread_status(conn->thread)->stall.blocks_reads) {
+        conn->protocol->goodbye(
+            conn, KV_NO_LEADER, "this server's disk is stalled: use another", "");
+    }
+}
+
 static void take_answer(struct kv_net_thread *thread,
                         struct kv_net_answers *answers,
                         struct kv_net_answer *answer,
@@ -161,6 +172,9 @@ static void take_answer(struct kv_net_thread *thread,
     if (answer->final && request->protocol == conn->protocol) {
         kv_stats_code(&thread->stats, answer->code);
         kv_stats_answered(&thread->stats, request->command, now_ns - request->arrived_ns);
+    }
+    if (answer->final && answer->code == KV__CODE__NO_LEADER) {
+        leave_stalled_node(conn);
     }
     if (answer->final) {
         kv_conn_request_done(conn, request);

@@ -15,8 +15,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { SERVING_LAG_ENTRIES = 1024 };
-
 uint64_t kv_node_now_ns(const struct kv_node *node)
 {
     return node->env.clock.ops->now_ns(node->env.clock.clock);
@@ -521,27 +519,6 @@ static void lead(struct kv_node *node)
     kv_counts_lead(node);
 }
 
-bool kv_node_is_serving(const struct kv_node *node)
-{
-    const struct kv_replica_status *status = &node->replica_status;
-    /* A new cluster gets its settings with its first version. A leader that knows only version 1
-     * never proposes one. */
-    const bool awaits_version =
-        !kv_machine_has_version(node->machine) && node->versions.known_by_all > 1;
-
-    /* A follower without room learns of no new entries; one that fetches a snapshot, or is about
-     * to, lacks so many that they are not in its log. What was missed before the start may be few
-     * entries and yet many bytes. */
-    return !node->stopping && !node->dead && node->unfit_index == 0 && status->leader_id != 0 &&
-           (status->role == KV_ROLE_LEADER || status->room != KV_ROOM_NONE) &&
-           status->applied_index + SERVING_LAG_ENTRIES >= status->cluster_commit_index &&
-           status->applied_index >= status->catch_up_index && status->applied_index > 0 &&
-           status->fetch_index == 0 && !awaits_version &&
-           kv_machine_applied_index(node->machine) >= node->restored_index &&
-           (status->role == KV_ROLE_LEADER ||
-            kv_replica_is_connected(node->replica, status->leader_id));
-}
-
 static void note_caught_up(struct kv_node *node)
 {
     if (!node->has_caught_up && kv_node_is_serving(node)) {
@@ -646,6 +623,7 @@ static void fill_replica_status(struct kv_node *node, struct kv_node_status *ret
              node->stopping                     ? "stopping"
              : status->is_data_gone             ? "data-gone"
              : node->unfit_index != 0           ? "corrupt"
+             : status->stall.blocks_reads       ? "disk-stalled"
              : is_short(status)                 ? "no-space"
              : ret_status->serving              ? "serving"
              : status->cluster_id == 0          ? "founding"
@@ -675,6 +653,7 @@ static void fill_replica_status(struct kv_node *node, struct kv_node_status *ret
     ret_status->wal_sync_ns_max = status->wal.sync_ns_max;
     memcpy(
         ret_status->wal_sync_counts, status->wal.sync_counts, sizeof ret_status->wal_sync_counts);
+    ret_status->stall = status->stall;
     ret_status->is_data_gone = status->is_data_gone;
     ret_status->disk_free_bytes = status->disk_free_bytes;
     ret_status->disk_reserve_bytes = status->disk_reserve_bytes;

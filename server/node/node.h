@@ -356,6 +356,8 @@ const struct kv_shard_table *kv_node_shard_table(const struct kv_node *node);
 void kv_node_save_shard(struct kv_node *node, uint64_t index);
 /* As kv_machine_is_overfull(). False on a follower, whose state may be stale. */
 bool kv_node_is_overfull(const struct kv_node *node);
+/* Tells whether a call of the disk would block the core for long. */
+bool kv_node_is_stalled(const struct kv_node *node);
 /* Of the store, as it is here. */
 int64_t kv_node_revision(const struct kv_node *node);
 
@@ -391,7 +393,7 @@ struct kv_node_turns {
 };
 
 /* The warnings of one kind that are in force (server/warnings.h). */
-enum { KV_WARNING_KINDS = 11 };
+enum { KV_WARNING_KINDS = 14 };
 struct kv_warning_count {
     const char *kind; /* static */
     unsigned count;
@@ -420,7 +422,8 @@ struct kv_node_status {
     uint32_t machine_version; /* the active one */
     bool awaits_version; /* the first one is still to come, with the settings of a new cluster */
     char upgrade_waits[KV_LACKS_BYTES]; /* what a newer one waits for; "": none is known here */
-    char state[16]; /* starting founding serving no-leader no-space corrupt data-gone stopping */
+    /* starting founding serving no-leader no-space disk-stalled corrupt data-gone stopping */
+    char state[16];
     /* Founding, or without a leader for long: the members that are missing; "" when it is not known
      * yet. */
     char waits_for[320];
@@ -453,6 +456,7 @@ struct kv_node_status {
     uint64_t wal_sync_counts[KV_WAL_SYNC_BUCKETS + 1];
     int64_t disk_free_bytes; /* below 0: not known */
     uint64_t disk_reserve_bytes;
+    struct kv_stall_status stall;
     bool is_data_gone;                       /* the data directory was deleted, moved or replaced */
     uint64_t snapshot_index, snapshot_bytes; /* of the newest */
     uint64_t snapshots_taken, snapshots_installed;

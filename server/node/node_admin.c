@@ -144,8 +144,9 @@ static void start_transfer(struct kv_node *node, struct kv_op *op)
         kv_node_fail(node,
                      op,
                      KV_NOT_FOUND,
-                     to_id ? "node %" PRIu64 " is not a voter that is connected"
-                           : "no other voter is connected",
+                     to_id ? "node %" PRIu64
+                             " is not a voter that is connected and has a working disk"
+                           : "no other voter is connected and has a working disk",
                      to_id);
         return;
     }

@@ -173,6 +173,15 @@ void kv_node_set_mark(struct kv_node *node, struct kv_apply_mark *mark)
     node->mark = mark;
 }
 
+/* The mark is a mapped file, so a store into it can wait for the disk. The sync of the entry shows
+ * that the disk works. A node in a crash loop never catches up, so it marks all entries. */
+static void mark(struct kv_node *node, uint64_t index, uint32_t command)
+{
+    if (index <= node->replica_status.stored_index || !node->has_caught_up) {
+        kv_apply_mark_set(node->mark, index, command);
+    }
+}
+
 /* False: it changes nothing, on every node alike, or this one has ended. */
 static bool begin_entry(struct kv_node *node,
                         uint64_t index,
@@ -202,13 +211,13 @@ static void end_entry(struct kv_node *node)
 {
     const uint64_t began_ns = kv_node_now_ns(node);
 
-    kv_apply_mark_set(node->mark, node->applying.index, KV_APPLY_NO_COMMAND);
+    mark(node, node->applying.index, KV_APPLY_NO_COMMAND);
     kv_node_allow_pauses(node);
     kv_machine_pass_time(node->machine);
     kv_machine_serve_rest(node->machine);
     kv_watch_note(node);
     kv_machine_end(node->machine);
-    kv_apply_mark_set(node->mark, node->applying.index, KV_APPLY_DONE);
+    mark(node, node->applying.index, KV_APPLY_DONE);
     node->applying.index = 0;
     kv_node_clock_applied(node, began_ns);
 }
@@ -299,7 +308,7 @@ static bool apply_command(struct kv_node *node,
     while (group.next < group.n || kv_entry_read_request(&reader, &request) == 1) {
         const uint32_t i = applying->slot;
 
-        kv_apply_mark_set(node->mark, index, i + 1);
+        mark(node, index, i + 1);
         if (group.next == group.n) {
             begin_group(node, proposal, request, &reader, &group);
         }

@@ -33,8 +33,9 @@ int64_t kv_node_read_time_ms(void *arg)
 {
     const struct kv_node *node = arg;
 
-    /* Without room on the disks nothing expires, and reads must go on. */
+    /* With full or stalled disks nothing expires, and reads must go on. */
     return node->led_term != 0 && node->replica_status.can_write &&
+                   !node->replica_status.stall.blocks_writes &&
                    kv_machine_version(node->machine) >= 11
                ? kv_node_cluster_time_ms(node)
                : 0;

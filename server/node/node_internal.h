@@ -382,6 +382,10 @@ bool kv_node_refuses_as_unfit(const struct kv_node *node, const struct kv_op *op
 /* Ends it, or everything, with CORRUPT. */
 void kv_node_fail_unfit(struct kv_node *node, struct kv_op *op);
 void kv_node_fail_all_unfit(struct kv_node *node);
+/* Send a read or subscription to the leader, or all that would wait for this node's stalled disk.
+ */
+void kv_node_fail_stalled(struct kv_node *node, struct kv_op *op);
+void kv_node_fail_all_stalled(struct kv_node *node);
 
 /* node_progress.c */
 /* Takes an op with is_progress. */

@@ -625,6 +625,45 @@ void kv_node_fail_all_unfit(struct kv_node *node)
     }
 }
 
+void kv_node_fail_stalled(struct kv_node *node, struct kv_op *op)
+{
+    KV_REACHED("stalled-refuses-read");
+    kv_node_fail(node,
+                 op,
+                 KV_NO_LEADER,
+                 "the disk of node %" PRIu64
+                 " is stalled, so it serves no reads; nothing was done: use another node",
+                 node->options.node_id);
+}
+
+/* Writes go on: the leader answers them, and forwarding needs no disk. */
+void kv_node_fail_all_stalled(struct kv_node *node)
+{
+    static const enum kv_op_state reads[] = {KV_OP_READ, KV_OP_ASKED, KV_OP_INDEXED};
+
+    for (size_t i = 0; i < sizeof reads / sizeof reads[0]; i++) {
+        for (struct kv_op *op = node->lists[reads[i]].first, *next; op; op = next) {
+            next = op->next;
+            if (is_in_use(node, op) ||
+                (op->state == KV_OP_INDEXED && op->index <= node->replica_status.applied_index)) {
+                continue;
+            }
+            if (op->request->command_case == KV__REQUEST__COMMAND_LOGIN) {
+                /* As without a leader. */
+                op->index = 0;
+                kv_node_move(node, op, KV_OP_INDEXED);
+            } else {
+                kv_node_fail_stalled(node, op);
+            }
+        }
+    }
+    for (int state = KV_OP_BEGUN; state < KV_OP_STATES; state++) {
+        while (node->lists[state].first) {
+            kv_node_fail_stalled(node, node->lists[state].first);
+        }
+    }
+}
+
 void kv_node_extend_deadline(struct kv_op *op)
 {
     const uint64_t block_ms = kv_command_wait(op->request).block_ms;

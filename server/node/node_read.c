@@ -18,6 +18,35 @@ enum { STREAM_PIECES_PER_TURN = 4 };
 /* Between two requests for an index when nobody could tell it. */
 enum { READ_RETRY_MS = 20 };
 
+enum { SERVING_LAG_ENTRIES = 1024 };
+
+bool kv_node_is_serving(const struct kv_node *node)
+{
+    const struct kv_replica_status *status = &node->replica_status;
+    /* A new cluster gets its settings with its first version. A leader that knows only version 1
+     * never proposes one. */
+    const bool awaits_version =
+        !kv_machine_has_version(node->machine) && node->versions.known_by_all > 1;
+
+    /* A follower without room learns of no new entries; one that fetches a snapshot, or is about
+     * to, lacks so many that they are not in its log. What was missed before the start may be few
+     * entries and yet many bytes. */
+    return !node->stopping && !node->dead && node->unfit_index == 0 && status->leader_id != 0 &&
+           !status->stall.blocks_reads &&
+           (status->role == KV_ROLE_LEADER || status->room != KV_ROOM_NONE) &&
+           status->applied_index + SERVING_LAG_ENTRIES >= status->cluster_commit_index &&
+           status->applied_index >= status->catch_up_index && status->applied_index > 0 &&
+           status->fetch_index == 0 && !awaits_version &&
+           kv_machine_applied_index(node->machine) >= node->restored_index &&
+           (status->role == KV_ROLE_LEADER ||
+            kv_replica_is_connected(node->replica, status->leader_id));
+}
+
+bool kv_node_is_stalled(const struct kv_node *node)
+{
+    return node->replica_status.stall.is_stalled;
+}
+
 /* Each has room for the longest key, so a small node takes fewer. False: the op has failed. */
 static bool open_stream(struct kv_node *node, struct kv_op *op)
 {
@@ -276,6 +305,9 @@ void kv_node_start_reads(struct kv_node *node)
 {
     struct kv_read_batch *batch;
 
+    if (node->replica_status.stall.blocks_reads) {
+        kv_node_fail_all_stalled(node);
+    }
     if (!node->lists[KV_OP_READ].first || node->replica_status.leader_id == 0 ||
         kv_node_now_ns(node) / 1000000 < node->read_retry_ms) {
         return;

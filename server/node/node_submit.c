@@ -84,6 +84,10 @@ static int admit(struct kv_node *node, struct kv_op *op)
         kv_node_fail_unfit(node, op);
         return KV_CORRUPT;
     }
+    if (op->cls == KV_COMMAND_SUBSCRIBE && node->replica_status.stall.blocks_reads) {
+        kv_node_fail_stalled(node, op);
+        return KV_NO_LEADER;
+    }
     if (misuse) {
         kv_node_fail(node, op, KV_INVALID, "%s", misuse);
         return KV_INVALID;

@@ -432,8 +432,9 @@ struct kv_node_info {
     uint64_t leader_id;
     const char *leader_address;
     const char *version;
-    const char *role;  /* leader follower candidate unavailable */
-    const char *state; /* starting serving no-leader no-space corrupt data-gone stopping */
+    const char *role; /* leader follower candidate unavailable */
+    /* starting serving no-leader no-space disk-stalled corrupt data-gone stopping */
+    const char *state;
     uint64_t term;
     uint64_t commit_index;
     uint64_t applied_index;

@@ -14,6 +14,11 @@
 #include <string.h>
 #include <time.h>
 
+static bool is_of_data_limit(const char *warning)
+{
+    return strstr(warning, "the store ") || strstr(warning, "data-limit");
+}
+
 void kvctl_warn_of_data_limit(struct kvctl *kvctl, struct kv_client *client, const char *who)
 {
     struct kv_call_options options = kvctl_call_options(kvctl);
@@ -24,7 +29,7 @@ void kvctl_warn_of_data_limit(struct kvctl *kvctl, struct kv_client *client, con
     }
     fflush(kvctl->out);
     for (size_t i = 0; i < info.n_warnings; i++) {
-        if (strstr(info.warnings[i], "the store ") || strstr(info.warnings[i], "data-limit")) {
+        if (is_of_data_limit(info.warnings[i])) {
             kvctl_print_line(kvctl->err, "%s: warning: %s", who, info.warnings[i]);
         }
     }
@@ -320,29 +325,101 @@ static int check_shard(struct kvctl *kvctl,
     return status;
 }
 
+static bool starts_with(const char *text, const char *start)
+{
+    return strncmp(text, start, strlen(start)) == 0;
+}
+
+/* Returns why no write can commit, or NULL. */
+static const char *obstacle_to_writes(const struct kv_node_info *info)
+{
+    for (size_t i = 0; i < info->n_warnings; i++) {
+        if (starts_with(info->warnings[i], "no write can commit")) {
+            return info->warnings[i];
+        }
+    }
+    return strcmp(info->role, "leader") == 0 && strcmp(info->state, "no-space") == 0
+               ? "no write that adds data can commit: the disks are at their reserve"
+               : NULL;
+}
+
+/* A node answers reads also with a full store, and beside stalled disks. */
+static void warn_of_health(struct kvctl *kvctl,
+                           struct kvctl_out *out,
+                           const char *endpoint,
+                           const struct kv_node_info *info)
+{
+    size_t n = 0;
+
+    fflush(kvctl->out);
+    for (size_t i = 0; i < info->n_warnings; i++) {
+        const char *warning = info->warnings[i];
+
+        if (is_of_data_limit(warning) || starts_with(warning, "the disk of node") ||
+            warning == obstacle_to_writes(info)) {
+            if (n++ == 0) {
+                kvctl_out_begin_list(out, "warnings");
+            }
+            kvctl_out_string(out, NULL, warning);
+            kvctl_print_line(kvctl->err, "%s: warning: %s", endpoint, warning);
+        }
+    }
+    if (n > 0) {
+        kvctl_out_end_list(out);
+    }
+}
+
+/* info: NULL if the node has refused to give it. */
+static int check_health(struct kvctl *kvctl,
+                        struct kv_client *client,
+                        const char *endpoint,
+                        const struct kv_node_info *info,
+                        struct kv_error *ret_error)
+{
+    struct kvctl_source source = kvctl_source_of(kvctl);
+    int64_t revision;
+
+    /* Such a node would send the read to the leader, which would answer it. */
+    if (info && strcmp(info->state, "disk-stalled") == 0) {
+        return kv_error_set(ret_error, KV_NO_LEADER, "its disk is stalled, so it serves no reads");
+    }
+    if (info && kvctl->args.set[KVCTL_WRITES] && obstacle_to_writes(info)) {
+        return kv_error_set(ret_error, KV_BUSY, "%s", obstacle_to_writes(info));
+    }
+    /* Any read will do: that it is answered shows a majority. */
+    source.client = client;
+    if (kvctl_fetch_revision(&source, &revision, ret_error) < 0) {
+        return ret_error->status;
+    }
+    return check_shard(kvctl, client, endpoint, ret_error);
+}
+
 static int health_of(struct kvctl *kvctl,
                      struct kvctl_out *out,
                      const char *endpoint,
                      struct kv_client *client)
 {
-    struct kvctl_source source = kvctl_source_of(kvctl);
+    const struct kv_call_options options = kvctl_call_options(kvctl);
+    struct kv_node_info info;
     struct kv_error error;
-    int64_t revision;
+    const bool has_info = kv_status(client, &options, &info, &error) >= 0;
+    int exit_code = KVCTL_OK;
 
-    /* Any read will do: that it is answered shows a majority. */
-    source.client = client;
-    if (kvctl_fetch_revision(&source, &revision, &error) < 0 ||
-        check_shard(kvctl, client, endpoint, &error) < 0) {
+    if (!has_info && (!kvctl_is_denied(error.status) || kvctl->args.set[KVCTL_WRITES])) {
         return print_endpoint_error(kvctl, out, endpoint, &error);
     }
-    if (out->format == KVCTL_JSON) {
+    if (check_health(kvctl, client, endpoint, has_info ? &info : NULL, &error) < 0) {
+        exit_code = print_endpoint_error(kvctl, out, endpoint, &error);
+    } else if (out->format == KVCTL_JSON) {
         kvctl_out_bool(out, "healthy", true);
     } else {
         fprintf(out->file, kvctl->in_table ? "%s\thealthy\n" : "%s: healthy\n", endpoint);
     }
-    /* A full store answers reads. */
-    kvctl_warn_of_data_limit(kvctl, client, endpoint);
-    return KVCTL_OK;
+    if (has_info) {
+        warn_of_health(kvctl, out, endpoint, &info);
+        kv_node_info_free(&info);
+    }
+    return exit_code;
 }
 
 int kvctl_run_health(struct kvctl *kvctl)

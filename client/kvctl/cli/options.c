@@ -445,6 +445,7 @@ const struct kvctl_option kvctl_options[] = {
     {KVCTL_SEARCH, "search", NULL, 0, KVCTL_STRING, "WORD", "list the commands about WORD"},
     {KVCTL_ALL_COMMANDS, "all", NULL, 0, KVCTL_FLAG, NULL, "list all commands"},
     {KVCTL_ALL_SETTINGS, "all", NULL, 0, KVCTL_FLAG, NULL, "also list the unlisted settings"},
+    {KVCTL_WRITES, "writes", NULL, 0, KVCTL_FLAG, NULL, "also fail while no write can commit"},
     /* certificates */
     {KVCTL_DIR, "dir", NULL, 0, KVCTL_STRING, "DIR", "directory of the CA (default .)"},
     {KVCTL_DAYS, "days", NULL, 0, KVCTL_NUMBER, "N", "lifetime of the certificate"},

@@ -119,6 +119,7 @@ enum kvctl_option_id {
     KVCTL_SEARCH,
     KVCTL_ALL_COMMANDS,
     KVCTL_ALL_SETTINGS,
+    KVCTL_WRITES,
     /* certificates */
     KVCTL_DIR,
     KVCTL_DAYS,

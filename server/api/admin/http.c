@@ -85,7 +85,7 @@ build_health(struct kv_buf *page, const struct kv_node_status *status, bool read
 {
     const char *why = kv_page_unhealthy(status);
     bool ready = status->leader_id != 0 && strcmp(status->state, "starting") != 0 &&
-                 strcmp(status->state, "stopping") != 0;
+                 strcmp(status->state, "stopping") != 0 && !status->stall.blocks_reads;
 
     if (*why == '\0' || (ready_only && ready)) {
         add_text(page, ready_only ? "ready\n" : "serving\n");

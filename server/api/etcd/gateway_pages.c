@@ -62,7 +62,8 @@ static void serve_readyz(struct kv_exchange *exchange)
 /* A node without a majority still serves serializable reads. */
 static bool reads_alone(const struct kv_node_status *status)
 {
-    return strcmp(status->state, "no-leader") == 0 || strcmp(status->state, "no-space") == 0;
+    return strcmp(status->state, "no-leader") == 0 || strcmp(status->state, "no-space") == 0 ||
+           strcmp(status->state, "disk-stalled") == 0;
 }
 
 static void serve_health(struct kv_exchange *exchange)

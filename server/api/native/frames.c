@@ -238,6 +238,7 @@ static const struct kv_protocol protocol = {
     .fill = kv_overload_sent,
     .refuse = refuse,
     .goodbye = goodbye,
+    .has_hints = true,
     .end = end,
     .done = done,
     .deinit = deinit,

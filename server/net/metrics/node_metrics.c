@@ -110,6 +110,7 @@ static void add_state(struct kv_metrics *page, const struct kv_node_status *stat
                                          "serving",
                                          "no-leader",
                                          "no-space",
+                                         "disk-stalled",
                                          "corrupt",
                                          "data-gone",
                                          "stopping"};
@@ -124,6 +125,15 @@ static void add_state(struct kv_metrics *page, const struct kv_node_status *stat
 static void add_disk(struct kv_metrics *page, const struct kv_node_status *status)
 {
     const struct metric metrics[] = {
+        {"disk_wait_seconds",
+         "gauge",
+         "How long the oldest unsynced write has waited for the disk.",
+         (double)status->stall.wait_ms / 1e3},
+        {"disk_stalled", "gauge", "1 while this node's disk is stalled.", status->stall.is_stalled},
+        {"disk_handovers_total",
+         "counter",
+         "Transfers of leadership that this node began for its stalled disk.",
+         (double)status->stall.handovers},
         {"disk_reserve_bytes",
          "gauge",
          "With less than this free, the node has no space.",
@@ -134,7 +144,7 @@ static void add_disk(struct kv_metrics *page, const struct kv_node_status *statu
          (double)status->disk_free_bytes},
     };
 
-    add_metrics(page, metrics, status->disk_free_bytes < 0 ? 1 : 2);
+    add_metrics(page, metrics, sizeof metrics / sizeof metrics[0] - (status->disk_free_bytes < 0));
 }
 
 /* "observer": a standby that never becomes a voter. */
@@ -727,6 +737,9 @@ const char *kv_page_unhealthy(const struct kv_node_status *status)
     }
     if (strcmp(status->state, "corrupt") == 0) {
         return "corrupt: the state of this node differs from the majority's";
+    }
+    if (status->stall.blocks_reads) {
+        return "disk-stalled: the disk of this node does not finish its writes";
     }
     if (strcmp(status->state, "no-space") == 0 && status->leader_id != 0) {
         return "no-space: the disk of this node is full";

@@ -346,6 +346,10 @@ def test_the_verdict_counts_the_voters_that_can_store(browser, node):
         ({}, [up, up, {**up, "report": {"state": "starting"}}], "One more failure"),
         ({}, [up, down, {**up, "report": {"state": "no-space"}}], "No quorum"),
         ({}, [up, up, {**down, "lag": 0}], "Healthy"),
+        ({"warnings": ["the disk of node 3 is stalled"]}, [up, up, {**up, "node_id": "3"}],
+         "One more failure"),
+        ({"warnings": ["the disk of node 3 is stalled"]}, [up, down, {**up, "node_id": "3"}],
+         "No quorum"),
         ({"leader_id": "0"}, [up] * 3, "No leader"),
         ({"warnings": ["the store is full, and refuses"]}, [up] * 3, "The store is full"),
     ]:

@@ -3,10 +3,15 @@
 // A member in one of these states stores no entries.
 const FAULTS = {
     "no-space": "is short of disk space",
+    "disk-stalled": "has a stalled disk",
     "corrupt": "is corrupt",
     "data-gone": "has lost its data directory",
     "stopping": "is stopping",
 };
+
+// A node with a stalled disk may still serve reads, so only the warnings name all of them.
+const isStalled = (status, member) =>
+    status.warnings.some(text => text.startsWith(`the disk of node ${member.node_id} is stalled`));
 
 // Returns why the member does not count for a quorum; undefined if it does.
 function faultOf(member) {
@@ -14,14 +19,15 @@ function faultOf(member) {
         // The leader reports a lag for each member that it reaches.
         return member.lag === undefined ? "is down" : undefined;
     }
-    return member.is_silent ? "does not answer" : FAULTS[member.report?.state];
+    return member.is_silent ? "does not answer" : FAULTS[member.is_stalled ? "disk-stalled" : member.report?.state];
 }
 
 const troubleOf = member =>
     faultOf(member) ?? (member.report?.state === "starting" ? "is catching up" : undefined);
 
-// members: of MemberList, each with its vitals. Returns [class, headline, details].
-export function verdictOf(status, members) {
+// listed: the members of MemberList, each with its vitals. Returns [class, headline, details].
+export function verdictOf(status, listed) {
+    const members = listed.map(member => ({ ...member, is_stalled: isStalled(status, member) }));
     const voters = members.filter(member => member.role === "voter");
     const quorum = Math.floor(voters.length / 2) + 1;
     const nUp = voters.filter(member => !faultOf(member)).length;
