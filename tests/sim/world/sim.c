@@ -163,6 +163,13 @@ static struct sim_event pop(struct sim *sim)
     return first;
 }
 
+static void restore_heap(struct sim *sim)
+{
+    for (size_t i = sim->n_events / 2; i-- > 0;) {
+        sink(sim, i);
+    }
+}
+
 void sim_hasten(struct sim *sim, unsigned from, unsigned to, uint64_t time_ns)
 {
     for (size_t i = 0; i < sim->n_events; i++) {
@@ -173,9 +180,19 @@ void sim_hasten(struct sim *sim, unsigned from, unsigned to, uint64_t time_ns)
             event->time_ns = time_ns;
         }
     }
-    for (size_t i = sim->n_events / 2; i-- > 0;) {
-        sink(sim, i);
+    restore_heap(sim);
+}
+
+void sim_hasten_jobs(struct sim *sim, unsigned node, uint64_t from_ns, uint64_t by_ns)
+{
+    for (size_t i = 0; i < sim->n_events; i++) {
+        struct sim_event *event = &sim->events[i];
+
+        if (event->kind == SIM_EV_JOB_RUN && event->node == node && event->time_ns >= from_ns) {
+            event->time_ns -= by_ns;
+        }
     }
+    restore_heap(sim);
 }
 
 /* Everything that a run does goes in: two runs of a seed that differ anywhere differ here. */

@@ -100,6 +100,7 @@ enum sim_stream {
     SIM_RANDOM_IMPORTS, /* raised revisions, and restored strings */
     SIM_RANDOM_PAST,    /* which writes have a short history */
     SIM_RANDOM_STAGING, /* which writes span entries */
+    SIM_RANDOM_HANGS,   /* of sim_progress.c */
     SIM_RANDOM_STREAMS
 };
 
@@ -301,6 +302,15 @@ struct sim_split {
     bool is_divided;
 };
 
+/* Of sim_progress.c. */
+struct sim_progress {
+    uint64_t bad_disks; /* a bit for each node id */
+    size_t writes_max;  /* that their logs take */
+    uint64_t end_ns, looked_ns;
+    uint64_t commit_index;
+    uint64_t waited_ns, bound_ns; /* of writes, since that index was committed */
+};
+
 struct sim_note {
     uint64_t time_ns;
     unsigned node;
@@ -348,6 +358,7 @@ struct sim {
     struct sim_dynamodb *dynamodb; /* NULL unless the profile is `dynamodb` */
     struct sim_admin admin;
     struct sim_split split;
+    struct sim_progress progress;
     struct sim_resumed resumed[SIM_RESUMERS_MAX][SIM_STREAMS_MAX];
     struct followed **followed; /* all streams that ever were */
     size_t n_followed, followed_capacity;
@@ -385,6 +396,8 @@ bool sim_chance(struct sim *sim, enum sim_stream stream, unsigned permille);
 uint64_t sim_push(struct sim *sim, struct sim_event event);
 /* Messages of a link that would come later come then, in their order. */
 void sim_hasten(struct sim *sim, unsigned from, unsigned to, uint64_t time_ns);
+/* A node's jobs that are due from `from_ns` on come so much earlier. */
+void sim_hasten_jobs(struct sim *sim, unsigned node, uint64_t from_ns, uint64_t by_ns);
 void *sim_alloc(struct sim *sim, size_t size);
 void sim_release(struct sim *sim, void *memory);
 void sim_note(struct sim *sim, unsigned node, const char *format, ...) KV_PRINTF(3, 4);
@@ -455,6 +468,11 @@ void sim_copies_put_back(struct sim *sim);
 /* After each turn of a leader. */
 void sim_split_watch(struct sim_node *leader);
 void sim_split_on_event(struct sim *sim, const struct sim_event *event);
+
+/* sim_progress.c */
+/* In some runs, lets disks hang or be slow, and checks that the cluster goes on. The other faults
+ * have ended. is_whole: the nodes have recovered from them. */
+void sim_progress_check(struct sim *sim, bool is_whole);
 
 /* sim_strikes.c */
 /* The leader has appended or committed a change of the members. */

@@ -251,9 +251,11 @@ bool sim_run(struct sim *sim)
     for_all(sim, begin_load_and_faults);
     (void)sim_run_until(sim, NULL, sim->profile.duration_ms);
     for_all(sim, end_faults);
+    sim_progress_check(sim, false);
     if (!sim_run_until(sim, is_whole, sim->profile.n_first > 0 ? MEMBERS_MAX_MS : HEAL_MAX_MS)) {
         fail_not_whole(sim, "after the faults had ended");
     }
+    sim_progress_check(sim, true);
     for_all(sim, end_load);
     if (!sim_run_until(sim, is_quiet, DRAIN_MAX_MS)) {
         fail_not_whole(sim, "after the load had ended");
