@@ -23,6 +23,7 @@ PROGRAMS = pathlib.Path(__file__).parent / "clients"
 APP = "app/"
 CONFIG = APP + "config/"
 SETTING = CONFIG + "setting"
+AFTER_TWELFTH = released.Release("0.13.0", None, released.TWELFTH.machine_version + 1)
 
 
 class Service:
@@ -147,6 +148,13 @@ class KvctlHolder(Holder):
                 and "the command is ended" in self.errors.read_text())
 
 
+class Renewer(Service):
+    progress = "renewed"
+
+    def check(self):
+        ledgers.check_lock(self.ledger.entries())
+
+
 class Writer(Service):
     """Stores numbered items, by default as keys below its name."""
 
@@ -250,6 +258,8 @@ def all_services(life, node_package):
     yield of_api(life, Queue, "redis-queue", released.TENTH)
     yield of_api(life, Cache, "redis-cache", released.TENTH)
     yield of_api(life, DocumentWriter, "redis-json", released.TWELFTH)
+    yield Renewer(life, "python-leases", sys.executable, "-B", PROGRAMS / "library.py", "renew", "",
+                  since=AFTER_TWELFTH)
 
 
 def sharded_services(life, node_package):

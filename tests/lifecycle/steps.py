@@ -8,6 +8,7 @@ import signal
 import ssl
 
 import busy_cache
+import volumes
 from backups import run
 from kvcluster import HOST, KVD, MIB, kv, wait_until
 from ledgers import EVICTED, LOST, SAVED
@@ -157,6 +158,34 @@ def fill_and_cure(life):
     life.mark(EVICTED)
 
 
+def move_data(host, directory):
+    assert host.terminate() == 0
+    shutil.move(host.directory, directory)
+    host.directory = directory
+    host.start()
+    wait_until(host.serves, f"host {host.number} serves")
+
+
+def hang_leaders_disk(life):
+    """operations/alerts.md#kvddiskstalled"""
+    host = by_role(life)[0]
+    home = host.directory
+    with volumes.Volume(life.folder / "volume") as volume:
+        move_data(host, volume.path / "data")
+        life.hosts.operate("leader", "transfer", host.ask_status().node_id)
+        life.wait_working()
+        with volume.hanging():
+            life.change_setting()
+            wait_until(lambda: host.ask_status().state == "disk-stalled", "the leader hands over")
+            assert "is stalled; writes commit without it" in life.hosts.kvctl("status").stderr
+            # The other clients know one address, and may need this node for their reads.
+            life.change_setting()
+            life.wait_working(services=[service for service in life.running
+                                        if not service.name.startswith(("etcd-", "dynamodb-"))])
+        life.hosts.wait_serving()
+        move_data(host, home)
+
+
 def begin_again(life, first, instructions, value):
     """Starts the node that `kvd restore` or `kvd recover` has made, and adds two nodes."""
     life.values.append(value)
@@ -207,4 +236,4 @@ def lose_quorum(life):
 
 
 AFTER_UPGRADE = [renew_certificates, replace_member, roll_back, fill_and_cure, restore, lose_quorum,
-                 undo_flushall]
+                 undo_flushall, *([] if volumes.reason_to_skip() else [hang_leaders_disk])]

@@ -1,4 +1,5 @@
-"""library.py count|watch|hold KEY: a client of the Python package. ledgers.py has its output."""
+"""library.py count|watch|hold|renew KEY: a client of the Python package. ledgers.py has its
+output."""
 
 import os
 import pathlib
@@ -8,6 +9,8 @@ import time
 from pythoncase import kvd
 
 PACE_S = 0.25
+# A renewal that waited half a second for a timer would lose some of these.
+LEASES, LEASE_TTL_S = 50, 20
 
 
 def note(*words):
@@ -39,12 +42,28 @@ def hold(client, key):
     lock.release()
 
 
+def renew(client, key):
+    """Renews its leases one after the other, with no keeper of the library."""
+    leases = [client.lease_grant(LEASE_TTL_S) for _ in range(LEASES)]
+    while True:
+        try:
+            for lease in leases:
+                client.lease_keep_alive(lease)
+            note("renewed", len(leases))
+        except kvd.NotFound:
+            note("lost", lease)
+            return
+        except (kvd.Unavailable, kvd.OutcomeUnknown) as error:
+            note("refused", error)
+        time.sleep(2 * PACE_S)
+
+
 def main(role, key):
     ca = os.environ.get("KVCTL_CA")
     client = kvd.TextClient(os.environ["KVCTL_ENDPOINTS"], tls=ca and kvd.tls_context(ca=ca))
     while True:
         try:
-            {"count": count, "watch": watch, "hold": hold}[role](client, key)
+            {"count": count, "watch": watch, "hold": hold, "renew": renew}[role](client, key)
         except (kvd.Unavailable, kvd.Compacted) as error:
             note("refused", error)
         except kvd.OutcomeUnknown as error:
