@@ -24,7 +24,7 @@
 /* Log and snapshots hold all data, and the verifiers of passwords. */
 enum { FILE_MODE = 0600, DIRECTORY_MODE = 0700 };
 
-enum { LOG_IDLE_NS = 1000000000 };
+enum { LOG_IDLE_NS = 1000000000, PIECES_AT_ONCE = 4 };
 
 struct kv_disk_posix {
     int directory;
@@ -37,7 +37,7 @@ struct kv_disk_posix {
 struct kv_file {
     int fd;
     struct statx inode; /* as of the opening; zeros if that was for reading */
-    bool is_bulk;
+    bool is_bulk, is_piece;
     struct kv_io_window window;
 };
 
@@ -98,8 +98,9 @@ static int disk_open(void *arg, const char *path, unsigned flags, struct kv_file
         (void)find_inode(file->fd, &file->inode);
     }
     file->is_bulk = flags & KV_DISK_BULK;
+    file->is_piece = flags & KV_DISK_PIECE;
     file->window.uses_kernel = flags & KV_DISK_EAGER;
-    if (file->is_bulk && !file->window.uses_kernel) {
+    if (file->is_piece || (file->is_bulk && !file->window.uses_kernel)) {
         (void)posix_fadvise(file->fd, 0, 0, POSIX_FADV_RANDOM);
     }
     *ret_file = file;
@@ -122,6 +123,10 @@ static int64_t disk_pread(void *arg, struct kv_file *file, void *data, size_t si
                                                                   : NULL;
     size_t done = 0;
 
+    /* Pieces are short beside writes, so that little is then read ahead. */
+    for (size_t at = 0; file->is_piece && at < PIECES_AT_ONCE * size; at += size) {
+        (void)posix_fadvise(file->fd, (off_t)(offset + at), (off_t)size, POSIX_FADV_WILLNEED);
+    }
     while (done < size) {
         char *to = (char *)data + done;
         const int64_t got = window ? kv_read_step(window, file->fd, to, size - done, offset + done)

@@ -69,6 +69,8 @@ enum {
     KV_DISK_BULK = 8,
     /* With that, for a reader that seldom runs beside a log: the kernel may read ahead instead. */
     KV_DISK_EAGER = 16,
+    /* The file is opened for each piece, and the next pieces follow: the disk reads them ahead. */
+    KV_DISK_PIECE = 32,
 };
 
 struct kv_disk {

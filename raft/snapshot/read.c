@@ -484,7 +484,7 @@ int kv_snapshot_piece_read(const struct kv_disk *disk,
     if (!p) {
         return kv_snapshot_no_memory(ret_error);
     }
-    status = disk->ops->open(disk->disk, path, KV_DISK_READ, &file);
+    status = disk->ops->open(disk->disk, path, KV_DISK_READ | KV_DISK_PIECE, &file);
     if (status == -ENOENT) {
         return kv_error_set(ret_error, KV_NOT_FOUND, "%s/%s is not there", disk->name, path);
     }
