@@ -38,7 +38,6 @@ _Static_assert(KV_INLINE_ELEMENTS_MAX <= 255 && KV_INLINE_BYTES_MAX < 128 * 128,
                "numbers and sizes of the inline form fit their bytes");
 _Static_assert(KV_RENEWAL_BYTES_MAX + 2 * KV_BATCH_BYTES_MAX <= KV_ENTRY_BYTES_MAX,
                "renewals and commands fit an entry");
-_Static_assert(2 * KV_RENEWAL_MS <= KV_LEASE_TTL_MIN_MS, "two renewals in the shortest lease");
 _Static_assert(KV_BATCH_BYTES_MAX <= KV_INFLIGHT_BYTES_MAX, "a batch fits the window");
 _Static_assert(KV_ENTRY_BYTES_MAX <= KV_INFLIGHT_BYTES_MAX, "a largest entry fits the window");
 _Static_assert(KV_HEARTBEAT_TIMEOUT_MS * 3 <= KV_ELECTION_TIMEOUT_MS, "two heartbeats may be lost");

@@ -176,7 +176,7 @@
 #define KV_TTL_MAX_MS 315360000000ULL /* setting ttl-max, of keys and fields: ten years */
 #define KV_LEASES_MAX 10000000u       /* setting lease-limit: 2 GiB of them */
 #define KV_LEASES_DEFAULT 1000000u
-#define KV_LEASE_TTL_MIN_MS 1000          /* setting lease-ttl-min: renewals come twice a second */
+#define KV_LEASE_TTL_MIN_MS 1000          /* setting lease-ttl-min: longer than an election */
 #define KV_LEASE_TTL_MAX_MS 2678400000ULL /* setting lease-ttl-max before version 10: 31 days */
 #define KV_LEASE_TTL_LONGEST_MS 9000000000000ULL /* from then on: as long as etcd grants */
 #define KV_LEASE_KEEP_ALIVE_MAX 4096u            /* leases renewed by one request: about 1 ms */
@@ -486,7 +486,6 @@
 #define KV_APPLY_SLICE_NS 2000000         /* into a turn: a longer entry goes on in the next one */
 #define KV_TIME_LOG_MS 1000   /* while there are deadlines: a failover loses no more of them */
 #define KV_EPOCH_DRIFT_MS 100 /* of the Unix time, until the leader logs it: expiry is no finer */
-#define KV_RENEWAL_MS 500     /* between two entries for renewals of leases that wait alone */
 #define KV_RENEWAL_HOLD_MS                                                                    \
     10 /* the time of an entry stands back by that for what the next one has, not by more: it \
           is what a lease that the entry renews loses */
@@ -529,7 +528,7 @@
 #define KV_SNAPSHOT_PIECES_AHEAD 2u /* received and not yet written */
 #define KV_PIN_BYTES_MAX \
     (512 * KV_MIB) /* of replaced versions that a snapshot under way keeps; then it is given up */
-/* Later tries may keep more, up to this part of the data limit: it fits beside the default one. */
+/* Or this part of the memory, the data or its limit, if that is more. */
 #define KV_PIN_DATA_SHARE 4u
 #define KV_SNAPSHOTS_MAX 8u                   /* kept: two, and those that somebody still fetches */
 #define KV_SNAPSHOT_FETCH_TIMEOUT_MS 1000     /* a piece that does not come is asked for again */

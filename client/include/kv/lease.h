@@ -47,7 +47,7 @@ int kv_lease_revoke(struct kv_client *client,
                     uint64_t *ret_keys,
                     struct kv_error *ret_error) KV_MUST_CHECK;
 
-/* Renews 1 to 4096 leases; may take half a second, since the cluster collects renewals.
+/* Renews 1 to 4096 leases; servers up to 0.12.0 may take half a second for that.
  * ret_ttls_ms: n_leases long, may be NULL; 0: that one has ended. KV_NOT_FOUND: it was the only one
  * asked for, and has ended or never was. KV_INVALID: none, or too many. */
 int kv_lease_keep_alive(struct kv_client *client,
@@ -118,8 +118,8 @@ const char *kv_lease_state_name(enum kv_lease_state state);
 typedef void (*kv_lease_fn)(void *arg, enum kv_lease_state state, const struct kv_error *why);
 
 struct kv_lease_options {
-    uint64_t ttl_ms;    /* of a new lease; under 2000 it may be in doubt now and then, since the
-                         * cluster takes up to half a second for a renewal */
+    uint64_t ttl_ms;    /* of a new lease; under 2000 it may be in doubt now and then with servers
+                         * up to 0.12.0, which take up to half a second for a renewal */
     int64_t lease_id;   /* of a new lease; 0: the cluster chooses */
     bool existing;      /* lease_id is there already: keep it alive, ttl_ms is not used */
     uint64_t margin_ms; /* KV_LEASE_IN_DOUBT comes so long before the end; 0: a quarter of the ttl,
