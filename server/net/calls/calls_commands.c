@@ -12,6 +12,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+enum { STALLED_WATCH_PAUSE_NS = 100000000 };
+
 enum command_kind { ORDINARY, PROGRESS, CONFIRMATION };
 
 /* A command that is delayed or refused. It holds its call. */
@@ -280,6 +282,13 @@ static int wait_for_version(struct submission *submission, const Kv__Request *re
     const struct kv_rpc *rpc = submission->rpc;
     struct kv_net_thread *thread = rpc->calls->conn->thread;
 
+    /* A stalled node refuses a watch, and clientv3 repeats it without a pause. */
+    if (kv_net_thread_status(thread)->stall.blocks_reads &&
+        request->command_case == KV__REQUEST__COMMAND_WATCH &&
+        thread->now_ns < rpc->opened_ns + STALLED_WATCH_PAUSE_NS && !rpc->call.is_ended) {
+        kv_net_thread_tick_fast(thread);
+        return 1;
+    }
     if (!is_early(kv_net_thread_status(thread), request) || rpc->call.is_ended) {
         return 0;
     }

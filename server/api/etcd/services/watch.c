@@ -283,7 +283,9 @@ static void on_end(struct kv_net_call *call,
     if (watch->phase == ENDING) {
         /* The client knows already. */
     } else if (is_fault_of_node(code)) {
-        /* clientv3 resumes its watches after this code, and gives them up after most others. */
+        /* clientv3 resumes its watches after this code, and gives them up after most others. It
+         * also gives them up after the text "no leader", though other nodes may have one. */
+        code = code == KV__CODE__NO_LEADER ? KV__CODE__DEADLINE : code;
         kv_call_end(call, KV_GRPC_UNAVAILABLE, kv_etcd_status_of(code, message).text);
     } else if (code == KV__CODE__COMPACTED) {
         notify_compacted(call, watch, hint->oldest_start_revision);
