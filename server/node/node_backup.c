@@ -430,6 +430,12 @@ void kv_node_backup_begin(struct kv_node *node, struct kv_op *op)
     const bool is_resumed = request->command_case == KV__REQUEST__COMMAND_BACKUP_RESUME;
     struct kv_node_backup *backup;
 
+    /* The snapshot would wait for this disk, and the leader can make one. */
+    if (kv_node_is_stalled(node) && node->led_term == 0 && !is_resumed &&
+        !request->backup->without_history && !request->serializable) {
+        kv_node_fail_stalled(node, op);
+        return;
+    }
     if (node->lists[KV_OP_BACKUP].count >= KV_BACKUPS_MAX ||
         !(backup = calloc(1, sizeof *backup))) {
         kv_node_fail(node, op, KV_BUSY, "%u backups are under way here", KV_BACKUPS_MAX);
