@@ -9,6 +9,9 @@
 
 #include <inttypes.h>
 
+/* Longer than a commit takes on any usual disk and network. */
+enum { SLOW_COMMIT_MS = 100 };
+
 void kv_flow_note(struct kv_flow *flow, enum kv_flow_reason reason)
 {
     flow->reasons |= 1u << reason;
@@ -157,6 +160,14 @@ static void bound_snapshot(struct kv_node *node)
 
 /* ---------------------------------------------------------------- each turn */
 
+static bool commits_slowly(const struct kv_node *node)
+{
+    const struct kv_proposal *oldest = &node->proposals[node->proposals_first];
+
+    return node->n_proposals > 0 && oldest->index > node->replica_status.commit_index &&
+           node->busy.since_ns / 1000000 >= oldest->proposed_ms + SLOW_COMMIT_MS;
+}
+
 void kv_flow_turn(struct kv_node *node)
 {
     struct kv_flow *flow = &node->flow;
@@ -170,7 +181,7 @@ void kv_flow_turn(struct kv_node *node)
         flow->delayed_ns[__builtin_ctz(bits)] += node->busy.since_ns - flow->turn_ns;
     }
     flow->turn_ns = node->busy.since_ns;
-    flow->counted = flow->reasons |
+    flow->counted = flow->reasons | (unsigned)commits_slowly(node) << KV_FLOW_LOG |
                     (unsigned)node->replica_status.snapshot_holds << KV_FLOW_SNAPSHOT |
                     (unsigned)node->memory.write_waits << KV_FLOW_MEMORY |
                     (unsigned)kv_node_is_paused(node) << KV_FLOW_LONG_WORK |

@@ -8,7 +8,7 @@
     X(SYNC, "sync", NULL)                                                                         \
     X(GATHERING, "gathering", NULL)                                                               \
     X(COMMIT, "commit", NULL)                                                                     \
-    X(LOG, "log", "the log is full of uncommitted entries: check the disks and the network")      \
+    X(LOG, "log", "entries commit slowly: check the disks and the network")                       \
     X(SNAPSHOT, "snapshot", "a snapshot or long read keeps too much memory: raise data-limit")    \
     X(MEMORY, "memory", "the node has little free memory: add some, or send smaller writes")      \
     X(CLIENTS, "clients", "clients hold much memory: find those that do not read, or add memory") \

@@ -5,6 +5,7 @@ import json
 import re
 import signal
 import subprocess
+import time
 
 import grpc
 import pytest
@@ -37,7 +38,7 @@ def cluster(volumes_cluster):
 
 
 def stall_warnings(node):
-    return [text for text in node.ask_status().warnings if "stalled" in text or "commit" in text]
+    return [text for text in node.ask_status().warnings if "stalled" in text or "can commit" in text]
 
 
 def said(node, pattern):
@@ -156,6 +157,51 @@ def test_a_follower_forwards_writes_and_sends_readers_away(cluster):
                 renewals.send(ID=lease)
                 assert renewals.receive().TTL == 60
             assert db.ask("ListTables").status >= 500
+
+
+def test_etcdctl_keeps_its_watch_through_a_stall_of_its_only_node(cluster):
+    leader, (follower, _) = cluster.leader(), cluster.followers()
+    first = leader.put(b"kept", b"before").revision
+    command = ["timeout", str(PATIENCE_S), "etcdctl", f"--endpoints={follower.endpoint()}",
+               "watch", f"--rev={first}", "kept"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as watch:
+        try:
+            assert [watch.stdout.readline() for _ in range(3)][2] == "before\n"
+            accepted = follower.metrics()["kvd_connections_accepted_total"]
+            with follower.volume.hanging() as began:
+                write(leader)
+                wait_state(follower, "disk-stalled")
+                assert leader.put(b"kept", b"during").code == kv.OK
+                wait_for_disk_wait(follower, 2 * STALL_S)
+                accepted = follower.metrics()["kvd_connections_accepted_total"] - accepted
+                assert accepted < 100 * (time.monotonic() - began)
+            assert [watch.stdout.readline() for _ in range(3)][2] == "during\n"
+        finally:
+            watch.terminate()
+
+
+def test_the_leader_makes_the_backup_of_a_stalled_follower(cluster, tmp_path):
+    leader, (follower, _) = cluster.leader(), cluster.followers()
+    with follower.volume.hanging():
+        write(leader, 1)
+        wait_stalled(follower)
+        saved = follower.kvctl("snapshot", "save", tmp_path / "backup", f"--timeout={PATIENCE_S}s")
+        assert saved.returncode == 0, saved.stderr
+
+
+def test_slow_disks_are_the_reason_for_slow_writes(cluster):
+    leader = cluster.leader()
+
+    def is_warned():
+        write(leader, 1)
+        return any("entries commit slowly" in text for text in leader.ask_status().warnings)
+
+    cluster.set_volumes(latency_ms=500)
+    try:
+        wait_until(is_warned, "a warning")
+    finally:
+        cluster.set_volumes(latency_ms=0)
+    assert leader.delayed_s("log") > 2
 
 
 @pytest.mark.parametrize("with_leader", [True, False])
