@@ -13,8 +13,10 @@ def test_released_followers_take_over(release, tmp_path):
     cluster = released_build.MixedCluster(release, tmp_path)
     node = cluster.nodes[1]
     with new_volume(tmp_path / "volume") as volume:
-        node.directory, node.is_then = volume.path / "data", False
+        node.directory = volume.path / "data"
         with cluster:
+            cluster.replace(node, is_then=False)
+            cluster.wait_serving()
             assert cluster.kvctl("leader", "transfer", 1).returncode == 0
             wait_until(lambda: cluster.leader() is node, "this build leads")
             with volume.hanging():
