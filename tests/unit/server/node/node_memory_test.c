@@ -135,6 +135,8 @@ static void check_whole(struct cluster *cluster)
         if (cluster_has_died(cluster, i)) {
             cluster_crash(cluster, i);
             cluster_start(cluster, i);
+            /* A write that is forwarded before the leader's hello has an unknown outcome. */
+            cluster_run_ms(cluster, KV_HEARTBEAT_TIMEOUT_MS);
         }
     }
     for (unsigned i = 1; i <= NODES; i++) {
