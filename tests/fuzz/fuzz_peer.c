@@ -153,7 +153,8 @@ static void encode(struct kv_buf *buf, const struct raft_message *message)
     }
 }
 
-/* Does the core's form hold all that the message says? It has fewer bits for a few numbers. */
+/* Does the core's form hold all that the message says? It has fewer bits for a few numbers,
+ * and no field awaits_commits. */
 static bool is_kept(const Kv__PeerMessage *message)
 {
     switch (message->body_case) {
@@ -173,7 +174,8 @@ static bool is_kept(const Kv__PeerMessage *message)
     case KV__PEER_MESSAGE__BODY_APPEND_ENTRIES_RESULT:
         return message->append_entries_result->version <= UINT8_MAX &&
                message->append_entries_result->features <= UINT16_MAX &&
-               message->append_entries_result->capacity <= UINT16_MAX;
+               message->append_entries_result->capacity <= UINT16_MAX &&
+               !message->append_entries_result->awaits_commits;
     case KV__PEER_MESSAGE__BODY_TIMEOUT_NOW:
         return message->timeout_now->version <= UINT8_MAX;
     default:
