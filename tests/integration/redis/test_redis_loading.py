@@ -124,7 +124,9 @@ def test_the_other_protocols_wait_through_a_long_start(tmp_path, threads):
         assert tables.result().status == 200
 
 
-def test_a_node_that_loads_ends_at_a_signal(tmp_path):
+def test_a_node_that_loads_ends_at_a_signal(tmp_path, monkeypatch):
+    # A start ends at once, so it joins none of its threads.
+    monkeypatch.setenv("TSAN_OPTIONS", "report_thread_leaks=0", prepend=" ")
     with saved_cluster(tmp_path, NO_THREADS) as node, held_start(node):
         assert Resp(address_of(node)).call("PING") == LOADING
         assert node.terminate() == 0
