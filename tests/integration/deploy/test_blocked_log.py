@@ -86,8 +86,10 @@ def sink(request, tmp_path):
 
 
 @pytest.fixture
-def node(tmp_path, sink):
+def node(tmp_path, sink, monkeypatch):
     """It begins with a standard error that is blocked."""
+    # AddressSanitizer writes a warning about fibers itself, on the core's thread.
+    monkeypatch.setenv("ASAN_OPTIONS", f"log_path={tmp_path}/sanitizer", prepend=":")
     node = Cluster(tmp_path, nodes=1).nodes[1]
     sink.block()
     node.process = subprocess.Popen(for_any_host(node.command()), stdin=subprocess.DEVNULL,
