@@ -38,7 +38,8 @@ def cluster(volumes_cluster):
 
 
 def stall_warnings(node):
-    return [text for text in node.ask_status().warnings if "stalled" in text or "can commit" in text]
+    warnings = node.ask_status().warnings
+    return [text for text in warnings if "stalled" in text or "can commit" in text]
 
 
 def said(node, pattern):
