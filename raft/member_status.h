@@ -16,6 +16,7 @@ struct kv_stall_status {
     bool is_stalled;    /* its own disk */
     bool blocks_reads;  /* for that reason it can serve no linearizable read */
     bool blocks_writes; /* some disk is stalled, and the other connected voters are no quorum */
+    bool commits_late;  /* entries have committed in spite of that, within a write's deadline */
     uint64_t handovers; /* that it has begun for its stalled disk */
 };
 

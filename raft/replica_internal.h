@@ -98,10 +98,13 @@ struct kv_stall {
     uint64_t syncs;    /* of the log, at the last look */
     uint64_t looked_ms;
     uint64_t reported_ms;
-    uint64_t peers_until_ms; /* no peer's report of a stall holds longer */
-    uint64_t probe;          /* of a leader whose sync is late: when it began to ask; 0: none */
-    uint64_t probe_index;    /* its last index then */
-    uint64_t no_quorum_ms;   /* when the others last lacked a quorum, or a handover was tried */
+    uint64_t peers_until_ms;   /* no peer's report of a stall holds longer */
+    uint64_t probe;            /* of a leader whose sync is late: when it began to ask; 0: none */
+    uint64_t probe_index;      /* its last index then */
+    uint64_t no_quorum_ms;     /* when the others last lacked a quorum, or a handover was tried */
+    uint64_t commit_index;     /* at the last look */
+    uint64_t late_until_ms;    /* a commit before this time has waited for stalled disks */
+    uint64_t commits_until_ms; /* commits_late holds until then */
 };
 
 /* The members as the core has them (replica_members.c). */

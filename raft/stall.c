@@ -191,6 +191,23 @@ static bool has_quorum(struct kv_replica *r,
     return n > n_voters / 2;
 }
 
+/* Disks on which each sync is late are stalled too, but they still commit writes. */
+static bool commits_late(struct kv_replica *r)
+{
+    struct kv_stall *stall = &r->stall;
+    const uint64_t index = raft_commit_index(&r->raft);
+
+    if (index > stall->commit_index) {
+        stall->commits_until_ms =
+            r->last_now_ms < stall->late_until_ms ? r->last_now_ms + KV_DEADLINE_DEFAULT_MS : 0;
+    }
+    if (stall->status.blocks_writes) {
+        stall->late_until_ms = r->last_now_ms + stall_ms(r);
+    }
+    stall->commit_index = index;
+    return stall->status.blocks_writes && r->last_now_ms < stall->commits_until_ms;
+}
+
 /* ---------------------------------------------------------------- the leader */
 
 /* Halfway to a stall the leader asks its peers for a sync, so it has their answers in time. */
@@ -245,6 +262,7 @@ void kv_replica_stall_turn(struct kv_replica *r)
     status->blocks_reads = status->is_stalled && reads_need_disk(r);
     status->blocks_writes = (status->is_stalled || r->last_now_ms < stall->peers_until_ms) &&
                             !has_quorum(r, is_connected_and_not_stalled, !status->is_stalled);
+    status->commits_late = commits_late(r);
     if (status->is_stalled != before.is_stalled) {
         log_change(r);
         report_to_all(r);
@@ -254,7 +272,8 @@ void kv_replica_stall_turn(struct kv_replica *r)
         report_to_all(r);
     }
     if (status->blocks_reads != before.blocks_reads ||
-        status->blocks_writes != before.blocks_writes) {
+        status->blocks_writes != before.blocks_writes ||
+        status->commits_late != before.commits_late) {
         r->changed = true;
     }
     if (stall->probe != 0) {

@@ -105,7 +105,9 @@ static void look_at_disks(const struct kv_warnings *warnings,
                           const struct kv_node_status *status,
                           struct kv_warning_list *found)
 {
-    const char *writes = status->stall.blocks_writes ? "" : "; writes commit without it";
+    const char *writes = status->stall.commits_late    ? "; writes commit slowly"
+                         : status->stall.blocks_writes ? ""
+                                                       : "; writes commit without it";
 
     for (size_t i = 0; i < status->n_members; i++) {
         const uint64_t id = status->members[i].id;
@@ -121,7 +123,7 @@ static void look_at_disks(const struct kv_warnings *warnings,
             add(found, PEER_DISK_STALLED, "the disk of node %" PRIu64 " is stalled%s", id, writes);
         }
     }
-    if (status->stall.blocks_writes) {
+    if (status->stall.blocks_writes && !status->stall.commits_late) {
         add(found,
             WRITES_STALLED,
             "no write can commit: no quorum of the voters has working disks");

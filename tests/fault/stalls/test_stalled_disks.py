@@ -4,6 +4,7 @@ import contextlib
 import json
 import re
 import signal
+import socket
 import subprocess
 import time
 
@@ -12,7 +13,8 @@ import pytest
 
 from dynamo import Dynamo
 from etcdapi import Etcd
-from kvcluster import MIB, PATIENCE_S, STREAM_ITEM, WITH_REDIS, kv, select_pause, wait_until
+from kvcluster import HOST, MIB, PATIENCE_S, STREAM_ITEM, WITH_REDIS, kv, select_pause, wait_until
+from memcached import STORED, Memcached, store
 from programs import LibkvLoad, Program, compiled
 from pythoncase import kvd
 from slow_cluster import SlowCluster
@@ -160,6 +162,17 @@ def test_a_follower_forwards_writes_and_sends_readers_away(cluster):
             assert db.ask("ListTables").status >= 500
 
 
+def test_a_follower_sends_readers_of_memcached_away(cluster):
+    leader, (follower, _) = cluster.leader(), cluster.followers()
+    with (Memcached(socket.create_connection((HOST, follower.ports["client"]))) as cache,
+          follower.volume.hanging()):
+        write(leader)
+        wait_state(follower, "disk-stalled")
+        assert cache.call(store(b"cached", b"1")) == STORED
+        assert cache.call(b"get cached\r\n").startswith(b"SERVER_ERROR ")
+        assert cache.file.read() == b""
+
+
 def test_etcdctl_keeps_its_watch_through_a_stall_of_its_only_node(cluster):
     leader, (follower, _) = cluster.leader(), cluster.followers()
     first = leader.put(b"kept", b"before").revision
@@ -203,6 +216,19 @@ def test_slow_disks_are_the_reason_for_slow_writes(cluster):
     finally:
         cluster.set_volumes(latency_ms=0)
     assert leader.delayed_s("log") > 2
+
+
+def test_late_syncs_still_commit_writes(cluster):
+    leader = cluster.leader()
+    with LibkvLoad(cluster, 2) as load:
+        cluster.set_volumes(latency_ms=1500 * STALL_S)
+        try:
+            wait_until(lambda: any(text.endswith("; writes commit slowly")
+                                   for text in stall_warnings(leader)), "it says so")
+            assert leader.kvctl("health", "--writes").returncode == 0
+        finally:
+            cluster.set_volumes(latency_ms=0)
+        load.finish(appends_min=0)
 
 
 @pytest.mark.parametrize("with_leader", [True, False])
