@@ -6,6 +6,7 @@
 
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 #if defined(__SSE2__)
 #include <emmintrin.h>
 #elif defined(__AARCH64EL__)
@@ -14,8 +15,8 @@
 
 enum { KV_JSON_BLOCK_BYTES = 64 };
 
-/* A quarter of a block, at any address. Bytes that are not ASCII are negative. */
-typedef int8_t kv_json_lanes __attribute__((vector_size(16), aligned(1), may_alias));
+/* A quarter of a block. Bytes that are not ASCII are negative. */
+typedef int8_t kv_json_lanes __attribute__((vector_size(16)));
 
 /* Takes the results of four comparisons. */
 static inline uint64_t
@@ -45,7 +46,10 @@ kv_json_mask(kv_json_lanes a, kv_json_lanes b, kv_json_lanes c, kv_json_lanes d)
 
 static inline kv_json_lanes kv_json_quarter(const uint8_t *block, size_t i)
 {
-    return ((const kv_json_lanes *)block)[i];
+    kv_json_lanes lanes;
+
+    memcpy(&lanes, block + i * sizeof lanes, sizeof lanes);
+    return lanes;
 }
 
 /* Defines kv_json_NAME(), which returns the mask of the bytes `c` that pass the test. */
