@@ -19,7 +19,7 @@ static bool is_greeting(const struct kv_redis_words *words)
     }
     if (word_is(words, 0, "client")) {
         return word_is(words, 1, "setinfo") || word_is(words, 1, "setname") ||
-               word_is(words, 1, "id");
+               word_is(words, 1, "id") || word_is(words, 1, "maint_notifications");
     }
     return word_is(words, 0, "info") || word_is(words, 0, "select") || word_is(words, 0, "echo");
 }
