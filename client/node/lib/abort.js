@@ -1,4 +1,4 @@
-// AbortSignals, in a way that Node 18 supports.
+// Helpers for AbortSignals.
 'use strict';
 
 const { setMaxListeners } = require('node:events');
@@ -18,20 +18,9 @@ function newController() {
   return controller;
 }
 
-/** Awaits fn(signal), whose signal aborts with the first of `signals`. */
-async function withAny(signals, fn) {
-  const controller = newController();
-  const cancels = signals.map((signal) => onAbort(signal, () => controller.abort(signal.reason)));
-  try {
-    return await fn(controller.signal);
-  } finally {
-    for (const cancel of cancels) cancel();
-  }
-}
-
 /** Resolves after `ms`, or rejects with the signal's reason. */
 async function sleep(ms, signal) {
   await setTimeout(ms, undefined, { signal }).catch(() => signal.throwIfAborted());
 }
 
-module.exports = { newController, onAbort, sleep, withAny };
+module.exports = { newController, onAbort, sleep };

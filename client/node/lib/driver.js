@@ -67,7 +67,7 @@ class Driver {
   }
 
   #dial({ host, port }) {
-    // Without this option, Node.js 18 tries only the first address of a name.
+    // Tries each address of a name, also if the program has changed that default.
     const target = { host, port, autoSelectFamily: true };
     if (!this.#tls) return net.connect(target);
     const servername = net.isIP(host) ? undefined : host;

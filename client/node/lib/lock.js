@@ -2,7 +2,7 @@
 // Q3 and Q6 are in docs/internals/client.md.
 'use strict';
 
-const { sleep, withAny } = require('./abort');
+const { sleep } = require('./abort');
 const LIMITS = require('./core/limits');
 const { KvError, checkInteger, checkOptions, invalid } = require('./errors');
 const { compare } = require('./keys');
@@ -83,7 +83,8 @@ class Lock {
       const put = await client.put(key, value, { leaseId: lease.id, ifAbsent: true, signal });
       const lock = new Lock(client, key, put.revision, lease);
       const place = { prefix, ...MODES[mode], permits, wait };
-      if (await withAny([signal, lease.lost], (any) => lock.#awaitTurn(place, any))) {
+      const ended = signal ? AbortSignal.any([signal, lease.lost]) : lease.lost;
+      if (await lock.#awaitTurn(place, ended)) {
         Lease.holdLock(lease);
         lock.#guardEntry().catch((error) => lease.abandon(error));
         return lock;

@@ -77,7 +77,7 @@ def test_javascript(source, node, tmp_path):
     program = f"""const client = new (require('./').Client)('{node.endpoint()}');
                   client.get('k').then((value) => console.log(`${{value}}`))
                                  .finally(() => client.close());"""
-    # This is the default of Node.js 18.
+    # A program may change this default.
     program = "net.setDefaultAutoSelectFamily(false);" + program
     assert "found" in run(tmp_path, "node", "-e", program, cwd=source)
 

@@ -10,8 +10,8 @@ from pathlib import Path
 from kvcluster import ROOT
 
 NPM_INSTALL = ["npm", "install", "--no-audit", "--no-fund", "--prefer-offline"]
-TYPESCRIPT = ["typescript@5.6.3", "@types/node@18.19.50"]
-TSC = "node_modules/.bin/tsc --strict --noEmit --module node16 --target es2022 --lib es2022".split()
+TYPESCRIPT = ["typescript@7.1.2", "@types/node@26.6.13"]
+TSC = "node_modules/.bin/tsc --strict --noEmit --module node20 --target esnext --lib esnext".split()
 
 
 def run(command: list, folder: Path, **environment: str) -> str:
