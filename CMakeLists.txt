@@ -1,8 +1,19 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(kvd VERSION 0.13.0 LANGUAGES C DESCRIPTION "Replicated, strongly consistent in-memory key-value store")
 
+# deploy/toolchain says why a cross compiler may be older.
+set(least_version.GNU 16)
+if(CMAKE_CROSSCOMPILING)
+    set(least_version.GNU 15)
+endif()
+set(least_version.Clang 22)
+if(CMAKE_C_COMPILER_VERSION VERSION_LESS "${least_version.${CMAKE_C_COMPILER_ID}}")
+    message(FATAL_ERROR "${CMAKE_C_COMPILER} has version ${CMAKE_C_COMPILER_VERSION}, and kvd needs GCC 16 or clang 22: "
+                        "see deploy/toolchain --help. Then configure with --fresh.")
+endif()
+
 list(PREPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/cmake)
-set(CMAKE_C_STANDARD 11)
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS OFF)
 
@@ -38,11 +49,9 @@ if(PROJECT_IS_TOP_LEVEL)
             add_compile_options(-mstringop-strategy=libcall)
         endif()
         # A request passes many small functions, so they are inlined as far as -O3 would.
-        if(CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 10)
-            add_compile_options(-fno-plt --param=max-inline-insns-auto=30 --param=max-inline-insns-single=200
-                                --param=early-inlining-insns=14 --param=inline-min-speedup=15
-                                --param=inline-heuristics-hint-percent=600)
-        endif()
+        add_compile_options(-fno-plt --param=max-inline-insns-auto=30 --param=max-inline-insns-single=200
+                            --param=early-inlining-insns=14 --param=inline-min-speedup=15
+                            --param=inline-heuristics-hint-percent=600)
     endif()
 endif()
 

@@ -7,7 +7,7 @@ elseif(KV_SANITIZE STREQUAL "thread")
     set(kv_sanitize -fsanitize=thread -fno-omit-frame-pointer)
 elseif(KV_SANITIZE STREQUAL "fuzz")
     if(NOT CMAKE_C_COMPILER_ID MATCHES "Clang")
-        message(FATAL_ERROR "KV_SANITIZE=fuzz needs clang (libFuzzer): use the preset fuzz, or -DCMAKE_C_COMPILER=clang")
+        message(FATAL_ERROR "KV_SANITIZE=fuzz needs clang (libFuzzer): use the preset fuzz, or -DCMAKE_C_COMPILER=clang-22")
     endif()
     set(kv_sanitize -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=undefined -fno-omit-frame-pointer)
     # protobuf-c's descriptors hold each message's init function under one common type.

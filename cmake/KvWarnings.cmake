@@ -1,3 +1,6 @@
+# Without this, GCC's {0} clears only the first member of a union. The code of protoc-c needs all of it cleared.
+add_compile_options($<$<C_COMPILER_ID:GNU>:-fzero-init-padding-bits=unions>)
+
 # Flags that all of our own targets share.
 add_library(kv_flags INTERFACE)
 target_compile_definitions(kv_flags INTERFACE _POSIX_C_SOURCE=200809L)
@@ -11,7 +14,7 @@ target_compile_options(kv_flags INTERFACE -fno-strict-aliasing -fno-common -ffp-
 target_include_directories(kv_flags INTERFACE ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR})
 # Each compiler version brings new warnings: they never end a build but where the project's own tests ask for it, with
 # the compiler that this code is known to pass.
-set(KV_KNOWN_GCC 12)
+set(KV_KNOWN_GCC 16)
 option(KV_WERROR "Warnings of gcc ${KV_KNOWN_GCC} are errors" OFF)
 if(KV_WERROR AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION MATCHES "^${KV_KNOWN_GCC}[.]")
     target_compile_options(kv_flags INTERFACE -Werror)

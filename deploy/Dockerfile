@@ -8,8 +8,10 @@ RUN if [ -n "$DEBIAN_MIRROR" ]; then \
     fi
 
 FROM base AS packages
-COPY deploy/deps /src/deploy/
-RUN /src/deploy/deps --build --package && rm -rf /var/lib/apt/lists/*
+COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
+COPY deploy/deps deploy/toolchain /src/deploy/
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates \
+    && /src/deploy/toolchain && /src/deploy/deps --build --package && rm -rf /var/lib/apt/lists/*
 COPY . /src
 # As for deploy/package.
 ARG DEB_BUILD_OPTIONS=

@@ -7,7 +7,7 @@ permissions:
   contents: read
 jobs:
   # Together these jobs run all of .ci/run. Debian 12 has clang-format 14, Sidekiq 6, and gcc 12,
-  # which builds the old releases and has the recorded counts of instructions.
+  # which builds the old releases.
   ci:
     strategy:
       fail-fast: false

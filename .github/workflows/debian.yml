@@ -31,9 +31,10 @@ jobs:
         with:
           fetch-depth: 0 # the tests build the releases
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v3 # the tests take their newest peers from conda-forge
+      - uses: mamba-org/setup-micromamba@v3 # for the toolchain, and the newest peers of the tests
         with:
           init-shell: none
+      - run: deploy/toolchain --test
       - uses: actions/cache@v5
         with:
           path: |

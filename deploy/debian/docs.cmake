@@ -1,6 +1,6 @@
 # Copies the manual to DESTINATION so that its links work there. A file that a page links to outside
 # of docs goes to source/. Such a link to a folder, or to a page with links of its own, becomes text.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 cmake_path(SET tree NORMALIZE "${CMAKE_CURRENT_LIST_DIR}/../..")
 
 file(COPY "${tree}docs/" DESTINATION "${DESTINATION}" NO_SOURCE_PERMISSIONS

@@ -8,8 +8,10 @@ RUN if [ -n "$DEBIAN_MIRROR" ]; then \
         rm -f /etc/apt/sources.list.d/debian.sources; \
         echo "deb $DEBIAN_MIRROR trixie main" > /etc/apt/sources.list; \
     fi
-COPY deploy/deps /src/deploy/
-RUN /src/deploy/deps --build --package && rm -rf /var/lib/apt/lists/*
+COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
+COPY deploy/deps deploy/toolchain /src/deploy/
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates \
+    && /src/deploy/toolchain && /src/deploy/deps --build --package && rm -rf /var/lib/apt/lists/*
 # The archive also carries libraries of the base image.
 RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get upgrade -y
 COPY . /src

@@ -147,7 +147,7 @@ def build_program(build, directory, source):
     if not (build / "client" / "libkv.so").exists():
         raise SystemExit(f"libkv.so is missing: run cmake --build {build}")
     program = directory / source.stem
-    subprocess.run(["cc", "-O2", "-std=c11", "-D_POSIX_C_SOURCE=200809L", source, "-o", program,
+    subprocess.run(["cc", "-O2", "-std=c23", "-D_POSIX_C_SOURCE=200809L", source, "-o", program,
                     f"-I{ROOT}/client/include", f"-I{build}/client/include", f"-I{build}",
                     f"-L{build}/client", f"-Wl,-rpath,{build.resolve()}/client", "-lkv", "-luv",
                     "-lpthread"], check=True)

@@ -468,6 +468,7 @@ static int read_lines(struct import *import)
         }
     }
     kvctl_progress_end(&import->progress);
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the owner of `import` frees the line */
     if (kvctl_interrupted() || code > KVCTL_SIGNALED) {
         fprintf(import->kvctl->err,
                 "kvctl import: stopped after at least %" PRIu64

@@ -10,6 +10,7 @@ import re
 import shutil
 import socket
 import subprocess
+import tarfile
 import tempfile
 import time
 import urllib.parse
@@ -18,7 +19,7 @@ import urllib.request
 import pytest
 
 import examplecase
-from debian import own_mirror
+from debian import LOCAL_CAS, micromamba, own_mirror
 from ended import SANITIZE
 from etcdctl import Etcdctl
 from kvcluster import KVCTL, LONG, ROOT, run_kvctl
@@ -26,6 +27,7 @@ from pods import Pods
 
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 IMAGE = "debian:trixie-slim"
+MICROMAMBA_IMAGE = "mambaorg/micromamba:2"
 
 
 def wait_for(what, condition, timeout_s=60):
@@ -139,9 +141,14 @@ def make_base_image(docker):
     """Like the published one, it has no manuals and no translations, and dpkg does not sync."""
     if docker("docker", "image", "inspect", IMAGE, check=False).returncode == 0:
         return
+    with tempfile.NamedTemporaryFile() as file:
+        with tarfile.open(file.name, "w", dereference=True) as archive:
+            archive.add(micromamba(), "bin/micromamba")
+        docker("docker", "import", file.name, MICROMAMBA_IMAGE)
     mirror = own_mirror()
     slim = " ".join(f"--dpkgopt='path-exclude=/usr/share/{name}/*'" for name in ("doc", "info", "locale", "man"))
     slim += " --dpkgopt='path-include=/usr/share/doc/*/copyright'"
+    slim += f" --customize-hook='copy-in {LOCAL_CAS} {os.path.dirname(LOCAL_CAS)}'"
     if not mirror:
         pytest.skip("this machine has no Debian mirror to make the base image from")
     make = subprocess.run(

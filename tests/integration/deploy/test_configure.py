@@ -42,6 +42,12 @@ def test_newer_libraft_is_refused(configure, version):
     assert f"libraft {version} is too new" in message and "deploy/deps" in message
 
 
+def test_an_old_compiler_is_refused(tmp_path):
+    result = subprocess.run(["cmake", "-S", ROOT, "-B", tmp_path, "-G", "Ninja", "-DCMAKE_C_COMPILER=/usr/bin/gcc"],
+                            capture_output=True, text=True)
+    assert result.returncode != 0 and "kvd needs GCC 16" in " ".join(result.stderr.split())
+
+
 def test_libraft_is_part_of_the_program():
     libraries = subprocess.run(["ldd", KVD], capture_output=True, text=True, check=True).stdout
     assert "libuv" in libraries and "libraft" not in libraries

@@ -153,12 +153,25 @@ def test_another_system_stays_as_it_is_and_learns_what_works(etc, system, script
     assert ("deploy/portable/Dockerfile" in result.stderr) == (system != "mac")
 
 
+@pytest.mark.parametrize("gcc, cmake, node, lacks", [
+    ("16", "4.4.0", "v26.0.0", None), ("17.1", "4.10.1", "v100.1", None),
+    ("12.2.0", "4.3.4", "v26.1", "GCC 16, CMake 4.4"), ("16", "5.0", "v24.9", "Node.js 26")])
+def test_an_old_toolchain_is_named(tmp_path, gcc, cmake, node, lacks):
+    for name, text in ("cc", gcc), ("cmake", f"cmake version {cmake}"), ("node", node):
+        (tmp_path / name).write_text(f"#!/bin/sh\necho {text}\n")
+        (tmp_path / name).chmod(0o755)
+    result = subprocess.run([ROOT / "deploy/toolchain", "--check", "--test"], capture_output=True, text=True,
+                            env={"PATH": f"{tmp_path}:/usr/bin:/bin"})
+    assert result.returncode == (1 if lacks else 0)
+    assert f"the PATH lacks {lacks}: " in result.stderr if lacks else not result.stderr
+
+
 def test_autocrlf_leaves_the_scripts_alone(tmp_path):
     if not (ROOT / ".git").exists():
         pytest.skip("this tree is no clone")
     subprocess.run(["git", "-c", "core.autocrlf=true", "checkout-index", f"--prefix={tmp_path}/",
                     "deploy/deps"], cwd=ROOT, check=True)
-    assert "cmake" in subprocess.check_output([tmp_path / "deploy/deps", "--list"], text=True)
+    assert "ninja-build" in subprocess.check_output([tmp_path / "deploy/deps", "--list"], text=True)
 
 
 def test_unknown_option_is_an_error():
@@ -168,7 +181,7 @@ def test_unknown_option_is_an_error():
 
 def test_list_names_libraft_and_the_group():
     output = subprocess.run([DEPS, "--list", "--bench"], capture_output=True, text=True, check=True).stdout.split()
-    assert "libraft-dev" in output and "cmake" in output and "etcd-server" in output and "docker.io" not in output
+    assert "libraft-dev" in output and "ninja-build" in output and "etcd-server" in output and "docker.io" not in output
 
 
 def test_what_runs_needs_no_libraft():

@@ -6,7 +6,8 @@ import os
 from debian import ROOT
 from projects import run
 
-COMPILER = "aarch64-linux-gnu-gcc"
+# Debian's gcc for arm64 does not know C23.
+COMPILER = ["clang-22", "--target=aarch64-linux-gnu", "--no-default-config"]
 PACKAGES = ["libcmocka0", "libisal2", "liblua5.1-0-dev", "liblz4-1", "libprotobuf-c1",
             "libxxhash0"]
 TESTS = ROOT / "tests" / "unit" / "server" / "machine" / "commands"
@@ -38,7 +39,7 @@ def generate_messages(folder):
 def compile_source(source, folder):
     """Optimizes only the code under test. Other headers than Lua's are those of this machine."""
     name = "_".join(source.parts[-4:])
-    run(COMPILER, "-std=c11", "-D_POSIX_C_SOURCE=200809L", "-fno-strict-aliasing",
+    run(*COMPILER, "-std=c23", "-D_POSIX_C_SOURCE=200809L", "-fno-strict-aliasing",
         "-ffp-contract=off", "-O2" if "json" in name or "decimal" in name else "-O0",
         f"-I{ROOT}", f"-I{folder}", f"-I{folder}/usr/include/lua5.1",
         f"-I{folder}/usr/include/aarch64-linux-gnu", "-idirafter", "/usr/include",
@@ -56,7 +57,7 @@ def test_json_commands_give_the_same_results(tmp_path):
         objects = list(pool.map(lambda source: compile_source(source, tmp_path), sources))
     run("aarch64-linux-gnu-ar", "rcs", tmp_path / "machine.a", *objects)
     for name in ("machine_json_test", "machine_json_pinned_test"):
-        run(COMPILER, compile_source(TESTS / f"{name}.c", tmp_path), tmp_path / "machine.a",
+        run(*COMPILER, compile_source(TESTS / f"{name}.c", tmp_path), tmp_path / "machine.a",
             libraries / "liblua5.1.a", *libraries.glob("*.so.?"), "-lm", "-o", tmp_path / name)
         assert "PASSED" in run("qemu-aarch64", "-L", "/usr/aarch64-linux-gnu",
                                "-E", f"LD_LIBRARY_PATH={libraries}", tmp_path / name)

@@ -42,6 +42,7 @@ ctest --test-dir build/dev -L '^unit$' -R '^unit/' -j $(nproc) --output-on-failu
 def root(tmp_path_factory):
     with new_root(tmp_path_factory.mktemp("roots") / SUITE, SUITE) as new:
         new.copy_sources()
+        new.install_toolchain("--test" if "KV_LONG" in os.environ else "")
         new.run("deploy/deps", with_network=True)
         yield new
 
@@ -67,4 +68,5 @@ def test_whole_suite(root):
 @LONG
 def test_clang_builds_all(root):
     root.run("deploy/deps --test", with_network=True)
-    root.run("cmake -G Ninja -B build/clang -DCMAKE_C_COMPILER=clang; cmake --build build/clang")
+    root.run("cmake -G Ninja -B build/clang -DCMAKE_C_COMPILER=clang-22")
+    root.run("cmake --build build/clang")

@@ -32,6 +32,9 @@ def mirrors():
 def test_libraft_comes_from_the_archive(mirrors, tmp_path):
     with new_root(tmp_path / "root", "bookworm") as root:
         root.copy_sources()
+        with pytest.raises(AssertionError, match="the PATH lacks GCC 16, CMake 4.4: install"):
+            root.run("deploy/deps")
+        root.install_toolchain()
         (root.folder / "etc/apt/sources.list").write_text(f"deb {mirrors}/mirror bookworm main\n")
 
         with pytest.raises(AssertionError, match="set KVD_DEBIAN_ARCHIVE"):

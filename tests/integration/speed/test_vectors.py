@@ -12,7 +12,7 @@ LOOPS = ROOT / "server" / "machine" / "types" / "vectors"
 
 def compare(tmp_path, architecture, processor, portable=LOOPS / "portable.c"):
     program = tmp_path / "equal_bytes"
-    subprocess.run([f"{architecture}-linux-gnu-gcc", "-std=c11", "-O2", "-static", f"-I{ROOT}",
+    subprocess.run([f"{architecture}-linux-gnu-gcc", "-std=c2x", "-O2", "-static", f"-I{ROOT}",
                     HERE / "equal_bytes.c", LOOPS / "avx2.c", LOOPS / "neon.c", portable,
                     "-o", program], check=True)
     return subprocess.run([f"qemu-{architecture}", "-cpu", processor, program], text=True,

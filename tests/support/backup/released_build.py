@@ -17,6 +17,8 @@ LOAD = ROOT / "tests" / "integration" / "backup" / "released_load.c"
 WANTED = released.ALL if os.environ.get("KV_ALL_RELEASES") else [released.FIRST]
 # An optimized build would take longer than the tests.
 QUICKLY = ["-DCMAKE_INTERPROCEDURAL_OPTIMIZATION=OFF", "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-DNDEBUG"]
+# A release does not change to suit a later compiler, so Debian's builds it.
+COMPILER = "/usr/bin/gcc"
 
 
 def kvd_of(release):
@@ -68,8 +70,8 @@ class MixedCluster(ClusterThen):
 
 def cannot(release, why):
     """Only a compiler newer than that of Debian 12 may be the reason."""
-    version = subprocess.run(["cc", "-dumpversion"], capture_output=True, text=True, check=True)
-    is_newer = int(version.stdout.split(".")[0]) > 12
+    version = subprocess.run([COMPILER, "-dumpversion"], capture_output=True, check=True)
+    is_newer = int(version.stdout.decode().split(".")[0]) > 12
     stop = pytest.skip if is_newer else pytest.fail
     stop(f"commit {release.commit}, built by this compiler: {why}")
 
@@ -92,7 +94,7 @@ def build(release):
     source = folder / "source"
     take_source(release.commit, source)
     for command in (
-        ["cmake", "--preset", "release", *QUICKLY],
+        ["cmake", "--preset", "release", f"-DCMAKE_C_COMPILER={COMPILER}", *QUICKLY],
         ["cmake", "--build", "build/release", "--", "--quiet", "kvd", "kvctl", "kv_shared"],
     ):
         done = subprocess.run(command, cwd=source, capture_output=True, text=True, errors="replace")

@@ -85,7 +85,7 @@ class Programs:
     def compile(self, name):
         program = self.folder / name
         if not program.exists():
-            subprocess.run(["cc", "-std=c11", "-Wall", "-Wextra", "-Werror", EXAMPLES / f"{name}.c", "-o", program,
+            subprocess.run(["cc", "-std=c23", "-Wall", "-Wextra", "-Werror", EXAMPLES / f"{name}.c", "-o", program,
                             *self.flags], check=True)
         return program
 

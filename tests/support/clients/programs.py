@@ -17,7 +17,7 @@ FOLDER = tempfile.TemporaryDirectory(prefix="kvd-programs-")
 def compiled(name):
     """Returns the path of tests/fault/NAME.c as a program, with the sanitizer of the build."""
     program = pathlib.Path(FOLDER.name, name)
-    subprocess.run(["cc", "-O2", "-std=c11", "-Wall", "-Wextra", "-Werror",
+    subprocess.run(["cc", "-O2", "-std=c23", "-Wall", "-Wextra", "-Werror",
                     "-D_POSIX_C_SOURCE=200809L", "-D_DEFAULT_SOURCE", *FLAGS[SANITIZE],
                     ROOT / "tests" / "fault" / f"{name}.c", "-o", program,
                     f"-I{ROOT}/client/include", f"-I{BUILD}/client/include", f"-L{BUILD}/client",

@@ -36,6 +36,6 @@ class WrongCluster(Cluster):
         if SANITIZE:
             pytest.skip("a sanitizer wants to be loaded first, as the wrong clock does")
         self.program = directory / "wrong_clock.so"
-        subprocess.run(["cc", "-O2", "-std=c11", "-shared", "-fPIC", ROOT / "tests" / "fault" / "wrong_clock.c", "-o",
+        subprocess.run(["cc", "-O2", "-std=c23", "-shared", "-fPIC", ROOT / "tests" / "fault" / "wrong_clock.c", "-o",
                         self.program, "-ldl", "-lpthread"], check=True)
         super().__init__(directory, **options)

@@ -12,6 +12,8 @@ import pytest
 from kvcluster import ROOT
 
 PROGRAMS = ("mmdebstrap", "unshare", "chroot", "ip", "tar", "git")
+# This machine may reach conda-forge through a proxy that one of these has signed.
+LOCAL_CAS = "/usr/local/share/ca-certificates"
 
 # Mounts and processes of its own, which are gone when the script ends.
 ENTER = """
@@ -21,8 +23,8 @@ mount --bind "$root" "$root"  # tests make namespaces there: / has to be a mount
 mount -t proc proc "$root/proc"
 mount --rbind /dev "$root/dev"
 mount --rbind /sys "$root/sys"
-exec chroot "$root" /usr/bin/env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8 \\
-    DEBIAN_FRONTEND=noninteractive sh -euc "cd /src; $1"
+exec chroot "$root" /usr/bin/env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root \\
+    LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive sh -euc "cd /src; $1"
 """
 
 
@@ -33,6 +35,10 @@ def own_mirror():
     ).stdout
     match = re.search(r"^URIs:\s*(\S+)", output, re.MULTILINE)
     return match.group(1) if match else None
+
+
+def micromamba():
+    return shutil.which("micromamba") or pytest.skip("micromamba is missing")
 
 
 def own_suite():
@@ -54,6 +60,11 @@ class Root:
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         assert result.returncode == 0, result.stdout[-8000:]
         return result.stdout
+
+    def install_toolchain(self, options=""):
+        shutil.copy(micromamba(), self.folder / "usr/local/bin")
+        shutil.copytree(LOCAL_CAS, self.folder / LOCAL_CAS.lstrip("/"), dirs_exist_ok=True)
+        self.run(f"update-ca-certificates; deploy/toolchain {options}", with_network=True)
 
     def copy_sources(self):
         command = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]

@@ -6,7 +6,7 @@ file(READ ${SOURCE}/proto/commands.h table)
 # Compiles a file with another table; sets `result` and `output`, and `needed`: what other files must define.
 function(compile file text)
     file(WRITE ${folder}/proto/commands.h "${text}")
-    execute_process(COMMAND ${CC} -std=gnu11 -I${folder} -I${SOURCE} -I${BINARY} -c ${SOURCE}/${file} -o ${folder}/out.o
+    execute_process(COMMAND ${CC} -std=gnu23 -I${folder} -I${SOURCE} -I${BINARY} -c ${SOURCE}/${file} -o ${folder}/out.o
                     RESULT_VARIABLE result ERROR_VARIABLE output)
     set(needed "")
     if(result EQUAL 0)

@@ -198,9 +198,21 @@ static void test_random_bytes(void **state)
     kv_arena_deinit(&arena);
 }
 
+/* protobuf-c frees the old value of a oneof's bytes when it unpacks them, so it must find zeros. */
+static void an_init_function_clears_a_whole_oneof(void **state)
+{
+    Kv__ShardSet set;
+
+    (void)state;
+    memset(&set, 0xff, sizeof set);
+    kv__shard_set__init(&set);
+    assert_null(set.link_fence.data);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_init_function_clears_a_whole_oneof),
         cmocka_unit_test(test_each_command_and_result),
         cmocka_unit_test(test_random_messages),
         cmocka_unit_test(test_random_bytes),

@@ -9,9 +9,7 @@ file(GLOB names RELATIVE ${page} ${page}/*.html ${page}/*.css ${page}/*.js ${pag
 foreach(name ${names})
     get_filename_component(extension ${name} LAST_EXT)
     string(MAKE_C_IDENTIFIER ${name} array)
-    file(READ ${page}/${name} hex HEX)
-    string(REGEX REPLACE "(..)" "0x\\1," bytes "${hex}")
-    string(APPEND arrays "static const unsigned char ${array}[] = {${bytes}};\n")
+    string(APPEND arrays "static const unsigned char ${array}[] = {\n#embed \"${page}/${name}\"\n};\n")
     string(APPEND rows "    {\"${name}\", \"${type${extension}}\", ${array}, sizeof ${array}},\n")
 endforeach()
 file(WRITE ${OUTPUT} "#include \"server/api/admin/console/files.h\"\n\n${arrays}\n"

@@ -147,7 +147,8 @@ int kv_lua_print_number(char *text, int flag, size_t capacity, const char *forma
 
     (void)flag;
     (void)capacity;
-    va_start(arguments, format);
+    (void)format;
+    va_start(arguments);
     number = va_arg(arguments, double);
     va_end(arguments);
     return (int)kv_lua_number_text(number, KV_LUA_DIGITS, text);

@@ -1,5 +1,5 @@
 # libkv from a clone or a submodule in the directory kvd, from C++.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(visits LANGUAGES CXX)
 
 add_subdirectory(kvd)

@@ -1,5 +1,5 @@
 # libkv from a git repository: cmake -B build -DKVD_URL=...
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(visits LANGUAGES C)
 
 set(KVD_URL "" CACHE STRING "Git URL of kvd")
