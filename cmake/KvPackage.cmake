@@ -39,7 +39,6 @@ set(CPACK_DEBIAN_COMPRESSION_TYPE xz)
 set(CPACK_DEBIAN_PACKAGE_RELEASE ${KV_PACKAGE_REVISION})
 set(CPACK_DEBIAN_PACKAGE_MAINTAINER "${KV_PACKAGE_MAINTAINER}")
 set(CPACK_DEBIAN_PACKAGE_SOURCE kvd)
-set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 # Else it would be the first line of each description.
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "")
@@ -54,16 +53,18 @@ load generator kvbench.")
 # systemd provides systemd-sysusers. A container gets the small package in its place.
 set(CPACK_DEBIAN_KVD_PACKAGE_DEPENDS "systemd-standalone-sysusers | systemd-sysusers")
 set(CPACK_DEBIAN_KVD_PACKAGE_SUGGESTS "age, ca-certificates, rclone")
+# Not for libkv: CPack would make its triggers executable.
+set(CPACK_DEBIAN_KVD_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_KVD_PACKAGE_CONTROL_EXTRA
     ${debian}/kvd/conffiles ${debian}/kvd/postinst ${debian}/kvd/prerm ${debian}/kvd/postrm)
 
 set(CPACK_DEBIAN_LIBKV_PACKAGE_SECTION libs)
 set(CPACK_DEBIAN_LIBKV_DESCRIPTION "client library of the key-value store kvd\n${about}\n
 This package contains the shared library.")
-set(CPACK_DEBIAN_LIBKV_PACKAGE_CONTROL_EXTRA ${debian}/libkv/triggers)
+file(WRITE ${PROJECT_BINARY_DIR}/debian/triggers "activate-noawait ldconfig\n")
 # A program needs at least the release that it was built with: releases add functions under the same SONAME.
 file(WRITE ${PROJECT_BINARY_DIR}/debian/shlibs "libkv ${soversion} libkv${soversion} (>= ${PROJECT_VERSION})\n")
-list(APPEND CPACK_DEBIAN_LIBKV_PACKAGE_CONTROL_EXTRA ${PROJECT_BINARY_DIR}/debian/shlibs)
+set(CPACK_DEBIAN_LIBKV_PACKAGE_CONTROL_EXTRA ${PROJECT_BINARY_DIR}/debian/shlibs ${PROJECT_BINARY_DIR}/debian/triggers)
 
 set(CPACK_DEBIAN_LIBKV-DEV_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_LIBKV-DEV_DESCRIPTION "client library of the key-value store kvd - development files\n${about}\n
