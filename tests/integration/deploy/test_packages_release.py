@@ -2,6 +2,7 @@
 
 import os
 import re
+import shutil
 import subprocess
 import sys
 
@@ -22,12 +23,15 @@ def output(*command, **options):
 
 
 @pytest.fixture(scope="module")
-def environment(docker):  # noqa: F811
+def environment(docker, tmp_path_factory):  # noqa: F811
+    """Has the daemon's own client, and otherwise the programs of the PATH."""
     make_base_image(docker)
+    first = tmp_path_factory.mktemp("bin")
+    (first / "docker").symlink_to(shutil.which("docker", path=docker.environment["PATH"]))
     helm = newest.program("kubernetes-helm", "helm")
     return {**os.environ, "DOCKER_HOST": docker.environment["DOCKER_HOST"],
             "DEBIAN_MIRROR": own_mirror(), "KUBECONFIG": os.devnull,
-            "PATH": f"{docker.environment['PATH']}:{os.environ['PATH']}:{helm.parent}"}
+            "PATH": f"{first}:{os.environ['PATH']}:{helm.parent}"}
 
 
 def clone_to(folder):

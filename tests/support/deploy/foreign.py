@@ -73,8 +73,11 @@ class Foreign:
     def emulate(self, qemu):
         """Puts qemu before the loader. Its libraries are of no use to another architecture."""
         qemu = shutil.which(qemu)
-        for name in (qemu, *libraries_of(qemu)):
-            shutil.copy(name, self.place(name))
+        shutil.copy(qemu, self.place(qemu))
+        for name in libraries_of(qemu):
+            # The root has no ld.so.cache, which names the libraries of a newer compiler.
+            is_usual = name.startswith(("/lib", "/usr/lib"))
+            shutil.copy(name, self.place(name if is_usual else f"/lib/{os.path.basename(name)}"))
         loader, = self.folder.glob("lib/kvd/ld-linux-*")
         loader.rename(loader.with_name("emulated"))
         loader.write_text(f'#!/bin/sh\nexec {qemu} "${{0%/*}}/../emulated" "$@"\n')
