@@ -1,7 +1,7 @@
 /* What kvd does for users outside of the ports: the first password of root, the files admin.key
  * and users-on, and what follows from the cluster's mode. On the core's thread. */
-#ifndef KV_USERS_H
-#define KV_USERS_H
+#ifndef KV_SERVER_USERS_H
+#define KV_SERVER_USERS_H
 
 #include "raft/transport/transport.h"
 #include "server/config/config.h"

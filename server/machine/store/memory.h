@@ -1,6 +1,6 @@
 /* Memory for what must not fail. */
-#ifndef KV_MACHINE_MEMORY_H
-#define KV_MACHINE_MEMORY_H
+#ifndef KV_MACHINE_STORE_MEMORY_H
+#define KV_MACHINE_STORE_MEMORY_H
 
 #include <protobuf-c/protobuf-c.h>
 #include <stddef.h>
