@@ -11,7 +11,7 @@ DEFINITION = re.compile(r"^- \*\*(?:Guard (\d+)|([A-Z]\d+))\*\*", re.MULTILINE)
 GUARD = re.compile(r"\bguard[ -]0*(\d+)\b", re.IGNORECASE)
 INVARIANT = re.compile(r"\b[ACEFKLMQRSTW]\d{1,2}\b")
 COMMENT = re.compile(r"/\*.*?\*/", re.DOTALL)
-LANGUAGE = "C11"
+LANGUAGES = ("C11", "C23")
 
 
 def defined(root):
@@ -34,7 +34,7 @@ def cited(root):
                 yield number, name
             if path.suffix in (".c", ".h", ".md"):
                 for number in INVARIANT.findall(prose):
-                    if number != LANGUAGE:
+                    if number not in LANGUAGES:
                         yield number, name
 
 

@@ -26,7 +26,8 @@ def include(headers: Iterable[pathlib.Path], folder: pathlib.Path) -> str:
     source = folder / "both.c"
     source.write_text("".join(f'#include "{header}"\n' for header in headers))
     places = [ROOT, ROOT / "client" / "include", BUILD / "client" / "include", BUILD]
-    command = ["gcc", "-std=c23", "-D_POSIX_C_SOURCE=200809L", "-fsyntax-only", source]
+    # C23 allows a second definition of a struct, if it is equal.
+    command = ["gcc", "-std=c11", "-D_POSIX_C_SOURCE=200809L", "-fsyntax-only", source]
     lua = subprocess.check_output(["pkg-config", "--cflags", "lua5.1"], text=True).split()
     return complaints_of(command + lua + [f"-I{place}" for place in places])
 
