@@ -546,6 +546,8 @@ int kv_node_check_version(void *arg,
 bool kv_node_passes_gate(struct kv_node *node, struct kv_op *op);
 /* Tells whether the machine has no version, but is about to get its first one. */
 bool kv_node_awaits_version(const struct kv_node *node);
+/* Tells whether a new cluster's leader can propose its first version, which brings the settings. */
+bool kv_node_expects_version(const struct kv_node *node);
 /* Looks again at those that wait. */
 void kv_node_gates_turn(struct kv_node *node);
 int kv_node_check_active(const struct kv_node *node,

@@ -23,10 +23,6 @@ enum { SERVING_LAG_ENTRIES = 1024 };
 bool kv_node_is_serving(const struct kv_node *node)
 {
     const struct kv_replica_status *status = &node->replica_status;
-    /* A new cluster gets its settings with its first version. A leader that knows only version 1
-     * never proposes one. */
-    const bool awaits_version =
-        !kv_machine_has_version(node->machine) && node->versions.known_by_all > 1;
 
     /* A follower without room learns of no new entries; one that fetches a snapshot, or is about
      * to, lacks so many that they are not in its log. What was missed before the start may be few
@@ -36,7 +32,7 @@ bool kv_node_is_serving(const struct kv_node *node)
            (status->role == KV_ROLE_LEADER || status->room != KV_ROOM_NONE) &&
            status->applied_index + SERVING_LAG_ENTRIES >= status->cluster_commit_index &&
            status->applied_index >= status->catch_up_index && status->applied_index > 0 &&
-           status->fetch_index == 0 && !awaits_version &&
+           status->fetch_index == 0 && !kv_node_expects_version(node) &&
            kv_machine_applied_index(node->machine) >= node->restored_index &&
            (status->role == KV_ROLE_LEADER ||
             kv_replica_is_connected(node->replica, status->leader_id));

@@ -477,12 +477,30 @@ static bool is_active(const struct kv_node *node, const struct kv_op *op)
     return op->gate->since <= kv_machine_version(node->machine);
 }
 
-/* The leader may have heard from all members before this node has. A leader that knows only version
- * 1 never proposes one. */
+/* A leader that knows only version 1 never proposes one. Nor does one that has not heard from a
+ * member, which this node may have heard before that member was lost. */
+bool kv_node_expects_version(const struct kv_node *node)
+{
+    const struct kv_members *members;
+
+    if (kv_machine_has_version(node->machine) || node->versions.known_by_all <= 1) {
+        return false;
+    }
+    members = kv_replica_members(node->replica);
+    for (size_t i = 0; i < members->n; i++) {
+        if (members->list[i].id != node->options.node_id &&
+            !kv_replica_is_connected(node->replica, members->list[i].id)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The leader may have heard from all members before this node has. */
 bool kv_node_awaits_version(const struct kv_node *node)
 {
     return !kv_machine_has_version(node->machine) &&
-           (node->versions.known_by_all > 1 || node->versions.due_ns == 0 ||
+           (kv_node_expects_version(node) || node->versions.due_ns == 0 ||
             kv_node_now_ns(node) < node->versions.due_ns);
 }
 
