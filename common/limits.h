@@ -508,6 +508,10 @@
 #define KV_WAL_SEGMENT_BYTES_MAX \
     (1024 * KV_MIB)                          /* read whole at start; a larger file is no segment */
 #define KV_WAL_QUEUE_BYTES_MAX (64 * KV_MIB) /* handed to the log thread, not yet synced */
+/* At once, on a slow disk. A write then waits for an eighth of a sync on average. */
+#define KV_WAL_WRITES_MAX 4u
+/* A larger batch goes through the page cache, which needs no aligned copy. */
+#define KV_WAL_DIRECT_BYTES_MAX (256 * KV_KIB)
 #define KV_WAL_SLICE_BYTES \
     (256 * KV_KIB) /* zero-filled in one job: reads of the log pass between */
 #define KV_WAL_SEQUENCE_SKIP \

@@ -567,6 +567,8 @@ void kv_replica_on_time(struct kv_replica *r)
         }
         if (r->started) {
             kv_replica_members_on_tick(r, now);
+            r->snapshots.padding_bytes = kv_wal_padding_after(
+                r->wal, r->snapshots.n_kept > 0 ? r->snapshots.kept[0].descriptor.index : 0);
         }
     }
     if (!r->started || r->dead) {
@@ -601,6 +603,9 @@ uint64_t kv_replica_deadline_ms(const struct kv_replica *r)
         deadline = core < deadline ? core : deadline;
         deadline = reads < deadline ? reads : deadline;
         deadline = r->notice_ms < deadline ? r->notice_ms : deadline;
+    }
+    if (r->wal && !r->dead) {
+        deadline = kv_min_u64(deadline, kv_wal_deadline_ms(r->wal));
     }
     return kv_min_u64(deadline, kv_replica_stall_deadline_ms(r));
 }

@@ -227,7 +227,7 @@ void kv_replica_install(struct kv_replica *r, const struct raft_update *update)
     r->options.ops->restore_install(r->options.arg, fetch->load.restore, index);
     r->applied_index = index;
     r->has_applied_part = false;
-    r->snapshots.log_bytes = r->snapshots.replay_ns = 0;
+    r->snapshots.log_bytes = r->snapshots.padding_bytes = r->snapshots.replay_ns = 0;
     r->snapshots.state_bytes = r->options.ops->state.bytes(r->options.arg);
     r->snapshots.n_installed++;
     r->changed = true;

@@ -302,6 +302,8 @@ static void read_log(void *arg)
         &(struct kv_wal_options){
             .disk = r->env.disk,
             .log_worker = r->env.log_worker,
+            .overlap_worker = r->env.overlap_worker,
+            .clock = r->env.clock,
             .owner_flushes = true,
             .file_worker = r->env.file_worker,
             .cluster_id = r->options.cluster_id,

@@ -29,7 +29,8 @@ uint64_t kv_replica_reserve_bytes(const struct kv_replica *r)
 bool kv_replica_snapshot_makes_room(const struct kv_replica *r)
 {
     return r->room != KV_ROOM_ENOUGH &&
-           kv_snapshots_newest_bytes(&r->snapshots) + r->snapshots.log_bytes >
+           kv_snapshots_newest_bytes(&r->snapshots) + r->snapshots.log_bytes +
+                   r->snapshots.padding_bytes >
                2 * r->options.ops->state.bytes(r->options.arg) + log_reserve_bytes(r);
 }
 

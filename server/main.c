@@ -50,6 +50,7 @@ struct app {
     uv_loop_t loop;
     struct kv_disk_posix *disk;
     struct kv_worker_thread *log_worker;
+    struct kv_worker_thread *overlap_worker;
     struct kv_worker_thread *file_worker;
     struct kv_worker_thread *snapshot_worker;
     struct kv_worker_thread *read_worker;
@@ -500,6 +501,7 @@ static int open_node(struct app *app, struct kv_error *ret_error)
     struct kv_env env = {
         .disk = kv_disk_posix_disk(app->disk),
         .log_worker = kv_worker_of(app->log_worker),
+        .overlap_worker = kv_worker_of(app->overlap_worker),
         .file_worker = kv_worker_of(app->file_worker),
         .snapshot_worker = kv_worker_of(app->snapshot_worker),
         .read_worker = kv_worker_of(app->read_worker),
@@ -581,6 +583,17 @@ static int open_outside(struct app *app, struct kv_error *ret_error)
     return app->storage_failed ? EXIT_CANNOT_START : EXIT_STOPPED;
 }
 
+static bool start_workers(struct app *app)
+{
+    uv_loop_t *loop = &app->loop;
+
+    return kv_worker_start_urgent(loop, "log", 1, &app->log_worker) == 0 &&
+           kv_worker_start_urgent(loop, "overlap", KV_WAL_WRITES_MAX, &app->overlap_worker) == 0 &&
+           kv_worker_start(loop, "file", &app->file_worker) == 0 &&
+           kv_worker_start(loop, "snapshot", &app->snapshot_worker) == 0 &&
+           kv_worker_start(loop, "read", &app->read_worker) == 0;
+}
+
 /* Everything up to serving; the exit code in case of an error. */
 static int start(struct app *app, struct kv_error *ret_error)
 {
@@ -613,14 +626,10 @@ static int start(struct app *app, struct kv_error *ret_error)
         }
     }
     kv_addresses_choose_peer(&app->addresses, &app->config, kv_transport_port(app->transport));
-    if (kv_worker_start(&app->loop, "log", &app->log_worker) != 0 ||
-        kv_worker_start(&app->loop, "file", &app->file_worker) != 0 ||
-        kv_worker_start(&app->loop, "snapshot", &app->snapshot_worker) != 0 ||
-        kv_worker_start(&app->loop, "read", &app->read_worker) != 0) {
+    if (!start_workers(app)) {
         (void)!kv_error_set(ret_error, KV_IO, "cannot start the worker threads");
         return EXIT_CANNOT_START;
     }
-    kv_worker_hasten(app->log_worker);
     status = open_node(app, ret_error);
     if (status != 0) {
         app->storage_failed = status == KV_IO;
@@ -673,6 +682,7 @@ static void stop(struct app *app)
     kv_users_host_stop(&app->users);
     kv_security_close(&app->security);
     kv_worker_stop(app->log_worker);
+    kv_worker_stop(app->overlap_worker);
     kv_worker_stop(app->file_worker);
     kv_worker_stop(app->snapshot_worker);
     kv_worker_stop(app->read_worker);

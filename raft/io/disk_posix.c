@@ -10,6 +10,7 @@
 #include <fnmatch.h>
 #include <limits.h>
 #include <linux/fs.h>
+#include <linux/magic.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,12 +33,13 @@ struct kv_disk_posix {
     char *path;
     _Atomic uint64_t log_synced_ns;
     atomic_bool has_warned; /* that directories cannot be synced */
+    bool has_read_directly; /* so the device takes blocks of KV_DISK_BLOCK_BYTES */
 };
 
 struct kv_file {
     int fd;
     struct statx inode; /* as of the opening; zeros if that was for reading */
-    bool is_bulk, is_piece;
+    bool is_bulk, is_piece, is_direct;
     struct kv_io_window window;
 };
 
@@ -114,6 +116,56 @@ static void disk_close(void *arg, struct kv_file *file)
     free(file);
 }
 
+/* These file systems keep direct writes and cached reads of one file coherent. Others accept
+ * O_DIRECT without that, or without any gain. */
+static bool has_direct_writes(int fd)
+{
+    struct statfs status;
+
+    if (fstatfs(fd, &status) < 0) {
+        return false;
+    }
+    switch ((unsigned long)status.f_type) {
+    case EXT4_SUPER_MAGIC:
+    case XFS_SUPER_MAGIC:
+    case BTRFS_SUPER_MAGIC:
+    case OVERLAYFS_SUPER_MAGIC:
+        return true;
+    default:
+        return false;
+    }
+}
+
+/* A write that fails ends the node, so a read finds out whether the alignment suits the device. */
+static bool reads_directly(int fd)
+{
+    alignas(KV_DISK_BLOCK_BYTES) uint8_t block[KV_DISK_BLOCK_BYTES];
+
+    return pread(fd, block, sizeof block, 0) == (ssize_t)sizeof block;
+}
+
+static struct kv_file *disk_open_direct(void *arg, const char *path)
+{
+    struct kv_disk_posix *disk = arg;
+    const int fd = openat(disk->directory, path, O_RDWR | O_DIRECT | O_DSYNC | O_CLOEXEC);
+    struct kv_file *file = NULL;
+
+    if (fd < 0) {
+        return NULL;
+    }
+    if (has_direct_writes(fd) && (disk->has_read_directly || reads_directly(fd))) {
+        disk->has_read_directly = true;
+        file = calloc(1, sizeof *file);
+    }
+    if (!file) {
+        close(fd);
+        return NULL;
+    }
+    file->fd = fd;
+    file->is_direct = true;
+    return file;
+}
+
 static int64_t disk_pread(void *arg, struct kv_file *file, void *data, size_t size, uint64_t offset)
 {
     /* The log's segments are read whole at a start, and in small parts later. */
@@ -146,12 +198,16 @@ static int64_t disk_pread(void *arg, struct kv_file *file, void *data, size_t si
     return (int64_t)done;
 }
 
+static void note_log_synced(struct kv_disk_posix *disk)
+{
+    atomic_store_explicit(&disk->log_synced_ns, disk_now_ns(disk), memory_order_relaxed);
+}
+
 static int
 disk_pwrite(void *arg, struct kv_file *file, const void *data, size_t size, uint64_t offset)
 {
     size_t done = 0;
 
-    (void)arg;
     while (done < size) {
         const size_t part =
             file->is_bulk ? kv_io_step_bytes(offset + done, size - done) : size - done;
@@ -165,16 +221,18 @@ disk_pwrite(void *arg, struct kv_file *file, const void *data, size_t size, uint
         }
         done += (size_t)put;
     }
+    if (file->is_direct) {
+        note_log_synced(arg);
+    }
     return 0;
 }
 
 static int disk_datasync(void *arg, struct kv_file *file)
 {
-    struct kv_disk_posix *disk = arg;
     const int status = result(fdatasync(file->fd));
 
     if (!file->is_bulk) {
-        atomic_store_explicit(&disk->log_synced_ns, disk_now_ns(disk), memory_order_relaxed);
+        note_log_synced(arg);
     }
     return status;
 }
@@ -518,6 +576,7 @@ static bool disk_is_gone(void *arg, struct kv_file *file, const char *path)
 
 static const struct kv_disk_ops ops = {
     .open = disk_open,
+    .open_direct = disk_open_direct,
     .close = disk_close,
     .pread = disk_pread,
     .pwrite = disk_pwrite,
@@ -631,5 +690,5 @@ void kv_disk_posix_close(struct kv_disk_posix *disk)
 
 struct kv_disk kv_disk_posix_disk(struct kv_disk_posix *disk)
 {
-    return (struct kv_disk){&ops, disk, disk->path};
+    return (struct kv_disk){.ops = &ops, .disk = disk, .name = disk->path};
 }

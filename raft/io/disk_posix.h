@@ -1,5 +1,5 @@
 /* struct kv_disk over a real directory. Calls may come from several threads, each file from one at
- * a time (reads from any). */
+ * a time (reads and direct writes from any). */
 #ifndef KV_RAFT_IO_DISK_POSIX_H
 #define KV_RAFT_IO_DISK_POSIX_H
 

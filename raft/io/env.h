@@ -20,9 +20,15 @@
  * (or a count) or a negative errno, the one place where these cross a module border. */
 struct kv_file;
 
+#define KV_DISK_BLOCK_BYTES 4096u
+
 struct kv_disk_ops {
     /* KV_DISK_* flags below. */
     int (*open)(void *disk, const char *path, unsigned flags, struct kv_file **ret_file);
+    /* Opens a file for direct writes. Each pwrite() to it bypasses the page cache and is durable
+     * when it returns, and several may run at once. Its memory, size and offset are multiples of
+     * KV_DISK_BLOCK_BYTES. NULL, as result or here: the disk has no such writes. */
+    struct kv_file *(*open_direct)(void *disk, const char *path);
     void (*close)(void *disk, struct kv_file *file);
     /* Whole or error; at end of file a short count. */
     int64_t (*pread)(void *disk, struct kv_file *file, void *data, size_t size, uint64_t offset);
@@ -76,7 +82,8 @@ enum {
 struct kv_disk {
     const struct kv_disk_ops *ops;
     void *disk;
-    const char *name; /* for messages: the data directory's path */
+    const char *name;   /* for messages: the data directory's path */
+    size_t block_bytes; /* 0: KV_DISK_BLOCK_BYTES; the disks of tests have a part of that */
 };
 
 /* ------------------------------------------------------------------ worker
@@ -246,6 +253,8 @@ struct kv_clock {
 struct kv_env {
     struct kv_disk disk;
     struct kv_worker log_worker; /* group commit: pwrite and datasync */
+    /* Runs KV_WAL_WRITES_MAX jobs at once, which end in any order. Without ops no syncs overlap. */
+    struct kv_worker overlap_worker;
     struct kv_worker
         file_worker; /* slower things: zero-filling segments, reading old entries back */
     struct kv_worker snapshot_worker; /* writes, reads and loads snapshots */

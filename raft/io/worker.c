@@ -19,13 +19,15 @@ struct job_list {
 };
 
 struct kv_worker_thread {
-    pthread_t thread;
+    pthread_t threads[KV_WAL_WRITES_MAX];
+    unsigned n_threads;
+    bool is_urgent;
     pthread_mutex_t lock;
-    sem_t wake; /* a post for each job, and one to stop; a condition costs a further system call */
+    sem_t wake; /* a post for each job, and to stop each thread; a condition costs a further system
+                   call */
     struct job_list queued; /* under lock */
     struct job_list done;   /* under lock */
     struct kv_wakeup wakeup;
-    struct kv_job hasten;
 };
 
 static void push(struct job_list *list, struct kv_job *job)
@@ -52,12 +54,36 @@ static struct kv_job *pop(struct job_list *list)
     return job;
 }
 
+/* The first version of Linux's struct sched_attr, which glibc 2.36 lacks. */
+struct schedule {
+    uint32_t size, policy;
+    uint64_t flags;
+    int32_t nice;
+    uint32_t priority;
+    uint64_t runtime_ns, deadline_ns, period_ns;
+};
+
+static void shorten_slice(void)
+{
+    enum { SHORTEST_SLICE_NS = 100000 };
+    struct schedule schedule = {0};
+
+    if (syscall(SYS_sched_getattr, 0, &schedule, sizeof schedule, 0) == 0 &&
+        schedule.policy == SCHED_OTHER) {
+        schedule.runtime_ns = SHORTEST_SLICE_NS;
+        (void)syscall(SYS_sched_setattr, 0, &schedule, 0);
+    }
+}
+
 static void *run(void *arg)
 {
     struct kv_worker_thread *worker = arg;
     struct kv_job *job;
 
     kv_blocks_add_thread();
+    if (worker->is_urgent) {
+        shorten_slice();
+    }
     for (;;) {
         while (sem_wait(&worker->wake) != 0) {
             KV_ASSERT(errno == EINTR);
@@ -111,7 +137,11 @@ static void on_closed(uv_handle_t *handle)
     free(handle->data);
 }
 
-int kv_worker_start(struct uv_loop_s *loop, const char *name, struct kv_worker_thread **ret_worker)
+static int start(uv_loop_t *loop,
+                 const char *name,
+                 unsigned n_threads,
+                 bool is_urgent,
+                 struct kv_worker_thread **ret_worker)
 {
     struct kv_worker_thread *worker = calloc(1, sizeof *worker);
 
@@ -124,49 +154,33 @@ int kv_worker_start(struct uv_loop_s *loop, const char *name, struct kv_worker_t
     }
     pthread_mutex_init(&worker->lock, NULL);
     sem_init(&worker->wake, 0, 0);
-    if (pthread_create(&worker->thread, NULL, run, worker) != 0) {
-        pthread_mutex_destroy(&worker->lock);
-        sem_destroy(&worker->wake);
-        kv_wakeup_close(&worker->wakeup, on_closed);
-        return KV_NO_MEMORY;
+    worker->is_urgent = is_urgent;
+    KV_ASSERT(n_threads > 0 && n_threads <= KV_WAL_WRITES_MAX);
+    for (; worker->n_threads < n_threads; worker->n_threads++) {
+        pthread_t *thread = &worker->threads[worker->n_threads];
+
+        if (pthread_create(thread, NULL, run, worker) != 0) {
+            kv_worker_stop(worker);
+            return KV_NO_MEMORY;
+        }
+        /* For ps and gdb only; a long name is refused, which does no harm. */
+        (void)pthread_setname_np(*thread, name);
     }
-    /* For ps and gdb only; a long name is refused, which does no harm. */
-    (void)pthread_setname_np(worker->thread, name);
     *ret_worker = worker;
     return 0;
 }
 
-/* The first version of Linux's struct sched_attr, which glibc 2.36 lacks. */
-struct schedule {
-    uint32_t size, policy;
-    uint64_t flags;
-    int32_t nice;
-    uint32_t priority;
-    uint64_t runtime_ns, deadline_ns, period_ns;
-};
-
-static void shorten_slice(struct kv_job *job)
+int kv_worker_start(struct uv_loop_s *loop, const char *name, struct kv_worker_thread **ret_worker)
 {
-    enum { SHORTEST_SLICE_NS = 100000 };
-    struct schedule schedule = {0};
-
-    (void)job;
-    if (syscall(SYS_sched_getattr, 0, &schedule, sizeof schedule, 0) == 0 &&
-        schedule.policy == SCHED_OTHER) {
-        schedule.runtime_ns = SHORTEST_SLICE_NS;
-        (void)syscall(SYS_sched_setattr, 0, &schedule, 0);
-    }
+    return start(loop, name, 1, false, ret_worker);
 }
 
-static void slice_shortened(struct kv_job *job)
+int kv_worker_start_urgent(struct uv_loop_s *loop,
+                           const char *name,
+                           unsigned n_threads,
+                           struct kv_worker_thread **ret_worker)
 {
-    (void)job;
-}
-
-void kv_worker_hasten(struct kv_worker_thread *worker)
-{
-    worker->hasten = (struct kv_job){.run = shorten_slice, .done = slice_shortened};
-    submit(worker, &worker->hasten);
+    return start(loop, name, n_threads, true, ret_worker);
 }
 
 struct kv_worker kv_worker_of(struct kv_worker_thread *worker)
@@ -179,8 +193,12 @@ void kv_worker_stop(struct kv_worker_thread *worker)
     if (!worker) {
         return;
     }
-    sem_post(&worker->wake);
-    KV_ASSERT(pthread_join(worker->thread, NULL) == 0);
+    for (unsigned i = 0; i < worker->n_threads; i++) {
+        sem_post(&worker->wake);
+    }
+    for (unsigned i = 0; i < worker->n_threads; i++) {
+        KV_ASSERT(pthread_join(worker->threads[i], NULL) == 0);
+    }
     pthread_mutex_destroy(&worker->lock);
     sem_destroy(&worker->wake);
     kv_wakeup_close(&worker->wakeup, on_closed);

@@ -12,9 +12,13 @@ struct uv_loop_s;
 int kv_worker_start(struct uv_loop_s *loop,
                     const char *name,
                     struct kv_worker_thread **ret_worker) KV_MUST_CHECK;
-/* Asks once for a short time slice. From Linux 6.12 on, the thread then gets a busy processor
- * sooner, but no more of its time. Needs no privilege; elsewhere it has no effect. */
-void kv_worker_hasten(struct kv_worker_thread *worker);
+/* The same for the log, with up to KV_WAL_WRITES_MAX threads that each run a job at a time. They
+ * ask for a short time slice. From Linux 6.12 on, they then get a busy processor sooner, but no
+ * more of its time. That needs no privilege. */
+int kv_worker_start_urgent(struct uv_loop_s *loop,
+                           const char *name,
+                           unsigned n_threads,
+                           struct kv_worker_thread **ret_worker) KV_MUST_CHECK;
 struct kv_worker kv_worker_of(struct kv_worker_thread *worker);
 /* Runs what is queued to its end, joins the thread and closes its handle; done() of jobs not yet
  * reported is not called. The loop must run once more to free the handle. Takes NULL. */

@@ -198,6 +198,7 @@ struct kv_snapshots {
     size_t n_unwanted;
     uint64_t state_bytes;   /* of the state that the newest has */
     uint64_t log_bytes;     /* applied since the newest */
+    uint64_t padding_bytes; /* in the log since then; the owner sets it now and then */
     uint64_t replay_ns;     /* that a start would need to apply these entries, estimated */
     uint64_t applied_bytes; /* since the start */
     uint64_t busy_until_ms; /* more entries are likely before this time */

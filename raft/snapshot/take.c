@@ -24,8 +24,10 @@ static uint64_t least_log_bytes(const struct kv_snapshots *s)
 
 static bool is_due_by_bytes(const struct kv_snapshots *s)
 {
-    return s->log_bytes >= least_log_bytes(s) &&
-           s->log_bytes >= s->options.state->bytes(s->options.state_arg) / 2;
+    const uint64_t bytes = s->log_bytes + s->padding_bytes;
+
+    return s->log_bytes > 0 && bytes >= least_log_bytes(s) &&
+           bytes >= s->options.state->bytes(s->options.state_arg) / 2;
 }
 
 /* Is this work worth a snapshot? An operator who allows more log allows a longer replay. */
@@ -143,6 +145,7 @@ static void take_succeeded(struct kv_snapshots *s)
     s->n_taken++;
     s->state_bytes = take->state_bytes;
     s->log_bytes -= kv_min_u64(take->log_bytes, s->log_bytes);
+    s->padding_bytes = 0;
     s->replay_ns -= kv_min_u64(take->replay_ns, s->replay_ns);
     s->options.ops->taken(s->options.arg,
                           &take->result,

@@ -29,7 +29,7 @@ enum kv_wal_record_type {
     KV_WAL_TRUNCATE = 3, /* index = first that goes */
     KV_WAL_BOUNDARY = 4, /* index, term of the snapshot that the log starts behind */
     KV_WAL_SYNCED = 5,  /* closes the window in which rot looks like a torn write; index = number of
-                           the oldest segment that belongs to the log */
+                           the oldest segment that belongs to the log; a body is padding */
     KV_WAL_SEGMENT = 6, /* first of a segment; index = its first entry; seed 0 */
     KV_WAL_NEXT = 7,    /* last of a segment; index = number of the next, term = its file's size */
 };

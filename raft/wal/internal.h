@@ -1,12 +1,16 @@
-/* What the files of the log share: wal.c (life, encoding, group commit), write.c, segments.c
- * (segments, points, zero-filling, recycling), recover.c, read.c. */
+/* What the files of the log share: wal.c (life, encoding), commit.c (group commit), write.c,
+ * segments.c (segments, points, zero-filling, recycling), recover.c, read.c. */
 #ifndef KV_RAFT_WAL_INTERNAL_H
 #define KV_RAFT_WAL_INTERNAL_H
 
 #include "raft/wal/format.h"
+#include "raft/wal/overlap.h"
 #include "raft/wal/wal.h"
 
-#define KV_WAL_BLOCK_BYTES 4096u
+#define KV_WAL_BLOCK_BYTES KV_DISK_BLOCK_BYTES
+/* Memory that a started batch has after its data, beside that for a copy of a direct one: for the
+ * zeros at its end, for alignment, and for the rest of the first and the last block. */
+#define KV_WAL_SCRATCH_BYTES ((size_t)4 * KV_WAL_BLOCK_BYTES)
 #define KV_WAL_SPARE "wal/spare"
 #define KV_WAL_SPARE_UNFINISHED "wal/spare.tmp"
 
@@ -19,6 +23,7 @@ struct kv_wal_segment {
     size_t n_reads; /* under way: it stays open */
     /* Opened by the log worker; the core and the file worker use it once that job is done. */
     struct kv_file *file;
+    struct kv_file *direct; /* the same file, while it is written to; NULL: the disk has none */
     char name[KV_WAL_NAME_BYTES];
 };
 
@@ -29,6 +34,7 @@ struct kv_wal_point {
     uint64_t index;
     uint64_t offset;
     struct kv_wal_segment *segment;
+    uint64_t padding_bytes; /* of the log before it */
     bool after_truncation; /* what lies before it in the log may hold entries of the same indexes */
 };
 
@@ -44,6 +50,11 @@ struct kv_wal_batch {
     struct kv_slice lent;
     size_t lent_at;
     struct kv_entry_batch *lender; /* NULL: there is none */
+    /* Set at its start. */
+    struct kv_slice lead; /* what its first block holds before it; empty: the page cache has it */
+    bool is_direct;
+    bool is_overlapped; /* it started beside an earlier batch */
+    bool is_done;
     /* A batch that begins a segment takes the spare file for it, and ends the former. */
     bool begins;
     struct kv_wal_segment *former;
@@ -123,9 +134,20 @@ struct kv_wal {
     uint64_t synced_sequence;
     struct kv_wal_batch *first_batch; /* waiting, oldest first */
     struct kv_wal_batch *last_batch;
-    struct kv_wal_batch *batch_under_way;
+    struct kv_wal_batch *first_started; /* not yet reported, oldest first */
+    struct kv_wal_batch *last_started;  /* valid with a first one */
+    unsigned n_started;
     struct kv_wal_batch *free_batch;
-    uint64_t queued_bytes; /* waiting and under way */
+    uint64_t queued_bytes; /* waiting and started */
+
+    size_t block_bytes;
+    uint64_t direct_bytes_max; /* of a batch */
+    struct kv_wal_overlap overlap;
+    uint64_t deadline_ms;   /* the first waiting batch may then overlap */
+    uint64_t padding_bytes; /* that recovery found, and written since */
+    const char *logged_mode;
+    uint8_t last_block[KV_WAL_BLOCK_BYTES]; /* up to the end of the last started batch */
+    uint8_t lead[KV_WAL_BLOCK_BYTES];       /* of the one started batch that can have one (L8) */
 
     uint64_t oldest_number;  /* segments before it are released */
     uint64_t release_record; /* that says so */
@@ -144,17 +166,39 @@ struct kv_wal {
 
 /* wal.c */
 void kv_wal_die(struct kv_wal *wal, int errnum, const char *what, const char *name);
+void kv_wal_check_invariants(const struct kv_wal *wal);
 /* The first record of the last segment, at its front. */
 void kv_wal_write_head(struct kv_wal *wal);
 /* A `synced` record, which also says which is the oldest segment from now on; returns its sequence.
  */
 uint64_t kv_wal_write_synced(struct kv_wal *wal, uint64_t oldest_number);
+/* Ends the last waiting batch at the end of a block, if the segment has room for that. The padding
+ * is the body of a `synced` record, which each release reads and ignores. */
+void kv_wal_write_padding(struct kv_wal *wal);
 /* When the log stands still for want of room, the record that releases segments must not wait
  * behind the one that they would make room for: it goes before it, to the end of the segment that
  * is full. */
 void kv_wal_hasten_release(struct kv_wal *wal);
 
+/* commit.c */
+struct kv_wal_batch *
+kv_wal_batch_new(struct kv_wal *wal, struct kv_wal_segment *segment, uint64_t file_offset);
+/* Takes NULL. */
+void kv_wal_batch_free(struct kv_wal_batch *batch);
+/* Logs how the segment is written, unless the segment before was written the same way. */
+void kv_wal_log_mode(struct kv_wal *wal, const struct kv_wal_segment *segment);
+
 /* write.c */
+enum { KV_WAL_PIECES = 4 };
+/* Lists the bytes of the batch in their order on disk, from its lead on. Returns their count. */
+size_t kv_wal_batch_pieces(const struct kv_wal_batch *batch,
+                           struct kv_slice ret_pieces[KV_WAL_PIECES]);
+/* Removes up to `size` bytes from the front of the pieces, and copies them unless `to` is NULL.
+ * Returns their count. */
+size_t kv_wal_take_pieces(struct kv_slice pieces[KV_WAL_PIECES], uint8_t *to, size_t size);
+/* Sets segment->direct, if the log and the disk have direct writes. */
+void kv_wal_open_direct(const struct kv_wal *wal, struct kv_wal_segment *segment);
+void kv_wal_close_direct(const struct kv_wal *wal, struct kv_wal_segment *segment);
 void kv_wal_run_batch(struct kv_job *job);
 /* Tells whether a new start would not find the segment's file. */
 bool kv_wal_is_gone(const struct kv_wal *wal, const struct kv_wal_segment *segment);

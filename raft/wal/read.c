@@ -79,6 +79,14 @@ uint64_t kv_wal_bytes_from(const struct kv_wal *wal, uint64_t index)
     return bytes - offset_of(wal, at, index);
 }
 
+uint64_t kv_wal_padding_after(const struct kv_wal *wal, uint64_t index)
+{
+    const size_t at =
+        wal->n_points == 0 || index < wal->points[0].index ? 0 : find_point(wal, index) + 1;
+
+    return at < wal->n_points ? wal->padding_bytes - wal->points[at].padding_bytes : 0;
+}
+
 static void make_plan(const struct kv_wal *wal,
                       uint64_t first_index,
                       uint64_t last_index,

@@ -313,6 +313,8 @@ static void set_end(struct kv_wal_scan *scan)
         .last_index = wal->last_index,
         .torn_bytes = scan->torn_bytes,
     };
+    kv_wal_open_direct(wal, kv_wal_last_segment(wal));
+    kv_wal_log_mode(wal, kv_wal_last_segment(wal));
     if (scan->is_headless) {
         KV_REACHED("wal-headless");
         kv_wal_write_head(wal);

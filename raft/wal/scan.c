@@ -262,6 +262,8 @@ static int take_record(struct kv_wal_scan *scan, const struct kv_wal_record *rec
             return kv_wal_scan_damaged(scan, "it releases segments that it cannot");
         }
         scan->wal->oldest_number = record->index;
+        scan->wal->padding_bytes +=
+            record->body.size > 0 ? kv_wal_record_size(record->body.size) : 0;
         return 0;
     case KV_WAL_NEXT:
         scan->has_ended = true;
@@ -328,6 +330,16 @@ static int keep_tail(struct kv_wal_scan *scan)
     scan->tails[0] = scan->tails[1];
     scan->tails[1] = tail;
     return 0;
+}
+
+/* The next write may have to repeat these bytes. */
+static void keep_last_block(const struct kv_wal_scan *scan)
+{
+    const size_t size = scan->offset % scan->wal->block_bytes;
+
+    if (size > 0) {
+        memcpy(scan->wal->last_block, scan->data + scan->offset - size, size);
+    }
 }
 
 /* Reads records until the segment's end or a break. */
@@ -429,6 +441,7 @@ static int scan_segment(struct kv_wal_scan *scan)
     }
     wal->position = scan->offset;
     if (status == 0) {
+        keep_last_block(scan);
         status = keep_tail(scan);
     }
     if (status != 0) {

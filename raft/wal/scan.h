@@ -32,8 +32,7 @@ struct kv_wal_tail {
 };
 
 /* Records whose synced_through said more than those before: what lies before such a record counts
- * as vouched for once a later one says so. Two groups are under way at most; the oldest marks are
- * the ones that matter. */
+ * as vouched for once a later one says so. The oldest marks are the ones that matter. */
 enum { KV_WAL_MARKS_MAX = 8 };
 struct kv_wal_mark {
     uint64_t sequence;

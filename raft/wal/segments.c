@@ -47,6 +47,7 @@ int kv_wal_segments_push(struct kv_wal *wal, struct kv_wal_segment *segment)
 static void free_segment(struct kv_wal *wal, struct kv_wal_segment *segment)
 {
     if (segment && segment->file) {
+        kv_wal_close_direct(wal, segment);
         wal->options.disk.ops->close(wal->options.disk.disk, segment->file);
     }
     free(segment);
@@ -87,7 +88,7 @@ int kv_wal_point_note(struct kv_wal *wal, uint64_t index, uint64_t offset)
         wal->points_capacity = capacity;
     }
     wal->points[wal->n_points++] =
-        (struct kv_wal_point){index, offset, segment, wal->was_truncated};
+        (struct kv_wal_point){index, offset, segment, wal->padding_bytes, wal->was_truncated};
     wal->was_truncated = false;
     return 0;
 }
@@ -219,7 +220,7 @@ static void run_remove(struct kv_job *job)
 
 static bool spare_is_awaited(const struct kv_wal *wal)
 {
-    return !wal->batch_under_way && wal->first_batch && wal->first_batch->begins;
+    return !wal->first_started && wal->first_batch && wal->first_batch->begins;
 }
 
 /* A log that never began has nothing that waiting for room would keep: its node says so and ends.

@@ -1,4 +1,4 @@
-/* Life of the log; encoding of records into batches; group commit. */
+/* Life of the log, and the encoding of records into batches. */
 #include "raft/wal/wal.h"
 
 #include "common/assert.h"
@@ -16,8 +16,6 @@
 enum {
     IDLE_MS = 1000,
     SEGMENT_BYTES_MIN = 4096,
-    KEPT_BATCH_BYTES = 4 * 1024 * 1024, /* a larger buffer is not kept for the next batch */
-    IDLE_BATCH_BYTES = 64 * 1024,       /* the same while the node is idle */
     LENT_SHARE = KV_WAL_SEGMENT_BYTES / KV_COPY_BYTES_MAX, /* of a segment: more is not copied */
 };
 /* A segment always keeps room for the record that names the next, and before it for one that
@@ -68,7 +66,7 @@ void kv_wal_die(struct kv_wal *wal, int errnum, const char *what, const char *na
     wal->options.ops->failed(wal->options.arg, &error);
 }
 
-static void check_invariants(const struct kv_wal *wal)
+void kv_wal_check_invariants(const struct kv_wal *wal)
 {
     const struct kv_wal_segment *last = kv_wal_last_segment(wal);
 
@@ -78,73 +76,15 @@ static void check_invariants(const struct kv_wal *wal)
     KV_ASSERT(wal->first_index <= wal->last_index + 1);
     KV_ASSERT(wal->written_index <= wal->last_index);
     KV_ASSERT(!last || wal->position + NEXT_BYTES <= last->file_bytes);
-    KV_ASSERT(wal->queued_bytes > 0 || (!wal->first_batch && !wal->batch_under_way));
+    KV_ASSERT(wal->queued_bytes > 0 || (!wal->first_batch && !wal->first_started));
+    KV_ASSERT(wal->n_started <= KV_WAL_WRITES_MAX && (wal->n_started > 0) == !!wal->first_started);
 }
 
-/* ---------------------------------------------------------------- batches, on the core */
-
-static void return_lent(struct kv_wal_batch *batch)
-{
-    if (batch->lender) {
-        kv_entry_batch_release(batch->lender);
-        batch->lender = NULL;
-    }
-}
-
-static void free_batch(struct kv_wal_batch *batch)
-{
-    if (batch) {
-        return_lent(batch);
-        kv_buf_deinit_later(&batch->data);
-        free(batch);
-    }
-}
-
-/* Keeps one for the next, unless it grew large. An idle leader logs the time once a second, so its
- * batch can be in use at each tick. */
-static void retire_batch(struct kv_wal *wal, struct kv_wal_batch *batch)
-{
-    const size_t kept_bytes = kv_budget_is_idle() ? IDLE_BATCH_BYTES : KEPT_BATCH_BYTES;
-
-    wal->queued_bytes -= kv_wal_batch_bytes(batch);
-    return_lent(batch);
-    if (wal->free_batch || batch->data.capacity > kept_bytes) {
-        free_batch(batch);
-    } else {
-        wal->free_batch = batch;
-    }
-}
-
-static struct kv_wal_batch *
-new_batch(struct kv_wal *wal, struct kv_wal_segment *segment, uint64_t file_offset)
-{
-    struct kv_wal_batch *batch = wal->free_batch;
-    struct kv_buf data;
-
-    if (batch) {
-        wal->free_batch = NULL;
-        data = batch->data;
-        kv_buf_clear(&data);
-    } else {
-        batch = malloc(sizeof *batch);
-        kv_buf_init(&data, 4 * KV_WAL_QUEUE_BYTES_MAX);
-    }
-    /* Out of memory here would lose what the core believes to be queued. */
-    if (!batch) {
-        kv_out_of_memory("records of the log");
-    }
-    *batch = (struct kv_wal_batch){
-        .wal = wal,
-        .segment = segment,
-        .file_offset = file_offset,
-        .data = data,
-    };
-    return batch;
-}
+/* ---------------------------------------------------------------- records */
 
 static struct kv_wal_batch *push_batch(struct kv_wal *wal, struct kv_wal_segment *segment)
 {
-    struct kv_wal_batch *batch = new_batch(wal, segment, wal->position);
+    struct kv_wal_batch *batch = kv_wal_batch_new(wal, segment, wal->position);
 
     if (wal->last_batch) {
         wal->last_batch->next = batch;
@@ -154,100 +94,6 @@ static struct kv_wal_batch *push_batch(struct kv_wal *wal, struct kv_wal_segment
     wal->last_batch = batch;
     return batch;
 }
-
-const uint64_t kv_wal_sync_bounds_ns[KV_WAL_SYNC_BUCKETS] = {
-    250000,
-    500000,
-    1000000,
-    2500000,
-    5000000,
-    10000000,
-    25000000,
-    50000000,
-    100000000,
-    250000000,
-    500000000,
-    1000000000,
-};
-
-static void note_sync(struct kv_wal_stats *stats, uint64_t sync_ns)
-{
-    size_t bucket = 0;
-
-    while (bucket < KV_WAL_SYNC_BUCKETS && sync_ns > kv_wal_sync_bounds_ns[bucket]) {
-        bucket++;
-    }
-    stats->syncs++;
-    stats->sync_counts[bucket]++;
-    stats->sync_ns_total += sync_ns;
-    if (stats->sync_ns_max < sync_ns) {
-        stats->sync_ns_max = sync_ns;
-    }
-}
-
-static void batch_done(struct kv_job *job)
-{
-    struct kv_wal_batch *batch = (struct kv_wal_batch *)job;
-    struct kv_wal *wal = batch->wal;
-    bool is_news;
-
-    wal->batch_under_way = NULL;
-    if (batch->status != 0) {
-        kv_wal_die(wal, batch->status, batch->failed, batch->segment->name);
-        retire_batch(wal, batch);
-        return;
-    }
-    wal->stats.bytes_written += kv_wal_batch_bytes(batch);
-    note_sync(&wal->stats, batch->sync_ns);
-    wal->synced_record = batch->last_record;
-    wal->written_index = batch->last_index;
-    batch->segment->is_placed = true;
-    if (batch->begins) {
-        wal->spare = KV_WAL_SPARE_NONE;
-    }
-    is_news = batch->last_sequence > 0;
-    if (is_news) {
-        wal->synced_sequence = batch->last_sequence;
-    }
-    retire_batch(wal, batch);
-    check_invariants(wal);
-    if (!wal->options.owner_flushes) {
-        kv_wal_flush(wal);
-    }
-    kv_wal_chores(wal);
-    if (is_news && !wal->is_dead) {
-        wal->options.ops->synced(wal->options.arg, wal->synced_sequence);
-    }
-}
-
-void kv_wal_flush(struct kv_wal *wal)
-{
-    struct kv_wal_batch *batch = wal->first_batch;
-
-    if (wal->batch_under_way || !batch || wal->is_dead) {
-        return;
-    }
-    if (batch->begins) {
-        if (wal->spare != KV_WAL_SPARE_READY) {
-            if (wal->spare == KV_WAL_SPARE_FAILED) {
-                wal->spare = KV_WAL_SPARE_NONE;
-            }
-            kv_wal_chores(wal);
-            return;
-        }
-        wal->spare = KV_WAL_SPARE_TAKEN;
-    }
-    wal->batch_under_way = batch;
-    wal->first_batch = batch->next;
-    if (!wal->first_batch) {
-        wal->last_batch = NULL;
-    }
-    batch->job.run = kv_wal_run_batch;
-    batch->job.done = batch_done;
-    wal->options.log_worker.ops->submit(wal->options.log_worker.worker, &batch->job);
-}
-
-/* ---------------------------------------------------------------- records */
 
 /* Makes it the log's next record. */
 static void chain(struct kv_wal *wal, struct kv_wal_record *record)
@@ -291,7 +137,7 @@ append_record(struct kv_wal *wal, struct kv_wal_record *record, struct kv_entry_
         batch = push_batch(wal, segment);
     }
     p = kv_buf_reserve(&batch->data,
-                       (size_t)size - (lender ? record->body.size : 0) + KV_WAL_BLOCK_BYTES);
+                       (size_t)size - (lender ? record->body.size : 0) + KV_WAL_SCRATCH_BYTES);
     if (!p) {
         kv_out_of_memory("a record of the log");
     }
@@ -404,6 +250,21 @@ uint64_t kv_wal_write_synced(struct kv_wal *wal, uint64_t oldest_number)
     return sequence;
 }
 
+void kv_wal_write_padding(struct kv_wal *wal)
+{
+    static const uint8_t zeros[KV_WAL_BLOCK_BYTES];
+    const size_t body_size = -(wal->position + KV_WAL_RECORD_HEADER_BYTES) % wal->block_bytes;
+    const uint64_t size = kv_wal_record_size(body_size);
+    struct kv_wal_record record = {
+        .type = KV_WAL_SYNCED, .index = wal->oldest_number, .body = {zeros, body_size}};
+
+    if (wal->position % wal->block_bytes != 0 &&
+        wal->position + size + END_BYTES <= kv_wal_last_segment(wal)->file_bytes) {
+        append_record(wal, &record, NULL);
+        wal->padding_bytes += size;
+    }
+}
+
 /* Encodes a waiting batch anew behind a record that was put before it: numbers and links, and which
  * segment is the oldest. Nothing of it was on its way to the disk yet. */
 static void encode_again(struct kv_wal *wal, struct kv_wal_batch *batch)
@@ -452,7 +313,7 @@ void kv_wal_hasten_release(struct kv_wal *wal)
     struct kv_wal_batch *batch;
     uint8_t *p;
 
-    if (!kv_wal_is_out_of_room(wal) || wal->batch_under_way ||
+    if (!kv_wal_is_out_of_room(wal) || wal->first_started ||
         wal->release_record <= wal->synced_record ||
         waiting->former_offset + END_BYTES > waiting->former->file_bytes) {
         return;
@@ -464,8 +325,8 @@ void kv_wal_hasten_release(struct kv_wal *wal)
                                    &next) != 0);
     wal->next_record = next.sequence;
     wal->link = next.link;
-    batch = new_batch(wal, waiting->former, waiting->former_offset);
-    p = kv_buf_reserve(&batch->data, KV_WAL_RECORD_HEADER_BYTES + KV_WAL_BLOCK_BYTES);
+    batch = kv_wal_batch_new(wal, waiting->former, waiting->former_offset);
+    p = kv_buf_reserve(&batch->data, KV_WAL_RECORD_HEADER_BYTES);
     if (!p) {
         kv_out_of_memory("a record of the log");
     }
@@ -517,8 +378,8 @@ static void forget_from(struct kv_wal *wal, uint64_t index)
     for (struct kv_wal_batch *batch = wal->first_batch; batch; batch = batch->next) {
         batch->last_index = kv_min_u64(batch->last_index, index - 1);
     }
-    if (wal->batch_under_way) {
-        wal->batch_under_way->last_index = kv_min_u64(wal->batch_under_way->last_index, index - 1);
+    for (struct kv_wal_batch *batch = wal->first_started; batch; batch = batch->next) {
+        batch->last_index = kv_min_u64(batch->last_index, index - 1);
     }
     kv_wal_points_truncate(wal, index);
     kv_wal_reads_truncate(wal, index);
@@ -609,7 +470,7 @@ static void start_probe(struct kv_wal *wal)
 {
     const struct kv_wal_segment *last = kv_wal_last_segment(wal);
 
-    if (wal->options.disk.ops->is_gone && last && last->is_placed && !wal->batch_under_way &&
+    if (wal->options.disk.ops->is_gone && last && last->is_placed && !wal->first_started &&
         !wal->probe.segment) {
         wal->probe = (struct kv_wal_probe){
             .job = {.run = run_probe, .done = probe_done}, .wal = wal, .segment = last};
@@ -629,11 +490,11 @@ void kv_wal_tick(struct kv_wal *wal, uint64_t now_ms)
         kv_wal_chores(wal);
     }
     if (kv_budget_is_idle()) {
-        free_batch(wal->free_batch);
+        kv_wal_batch_free(wal->free_batch);
         wal->free_batch = NULL;
     }
     start_probe(wal);
-    if (wal->batch_under_way || wal->first_batch || wal->n_segments == 0 ||
+    if (wal->first_started || wal->first_batch || wal->n_segments == 0 ||
         wal->next_record != wal->tick_record) {
         wal->tick_record = wal->next_record;
         wal->idle_since_ms = now_ms;
@@ -643,8 +504,8 @@ void kv_wal_tick(struct kv_wal *wal, uint64_t now_ms)
     if (wal->idle_since_ms != UINT64_MAX && now_ms - wal->idle_since_ms >= IDLE_MS) {
         wal->idle_since_ms = UINT64_MAX;
         (void)kv_wal_write_synced(wal, wal->oldest_number);
-        wal->tick_record = wal->next_record;
         kv_wal_flush(wal);
+        wal->tick_record = wal->next_record;
     }
 }
 
@@ -664,6 +525,10 @@ int kv_wal_open(const struct kv_wal_options *options,
     wal->segment_bytes = options->segment_bytes ? options->segment_bytes : KV_WAL_SEGMENT_BYTES;
     KV_ASSERT(wal->segment_bytes >= SEGMENT_BYTES_MIN && wal->segment_bytes % 8 == 0 &&
               wal->segment_bytes <= KV_WAL_SEGMENT_BYTES_MAX);
+    wal->block_bytes = options->disk.block_bytes ? options->disk.block_bytes : KV_WAL_BLOCK_BYTES;
+    wal->direct_bytes_max = kv_min_u64(KV_WAL_DIRECT_BYTES_MAX, wal->segment_bytes / 4);
+    KV_ASSERT(KV_WAL_BLOCK_BYTES % wal->block_bytes == 0);
+    wal->deadline_ms = UINT64_MAX;
     wal->log_seed = options->seed;
     wal->next_sequence = 1;
     wal->next_record = 1;
@@ -674,9 +539,19 @@ int kv_wal_open(const struct kv_wal_options *options,
         kv_wal_close(wal);
         return status;
     }
-    check_invariants(wal);
+    kv_wal_check_invariants(wal);
     *ret_wal = wal;
     return 0;
+}
+
+static void free_batches(struct kv_wal_batch *batch)
+{
+    while (batch) {
+        struct kv_wal_batch *next = batch->next;
+
+        kv_wal_batch_free(batch);
+        batch = next;
+    }
 }
 
 void kv_wal_close(struct kv_wal *wal)
@@ -684,14 +559,9 @@ void kv_wal_close(struct kv_wal *wal)
     if (!wal) {
         return;
     }
-    while (wal->first_batch) {
-        struct kv_wal_batch *next = wal->first_batch->next;
-
-        free_batch(wal->first_batch);
-        wal->first_batch = next;
-    }
-    free_batch(wal->batch_under_way);
-    free_batch(wal->free_batch);
+    free_batches(wal->first_batch);
+    free_batches(wal->first_started);
+    kv_wal_batch_free(wal->free_batch);
     kv_wal_segments_free(wal);
     free(wal);
 }
@@ -714,12 +584,11 @@ bool kv_wal_is_out_of_room(const struct kv_wal *wal)
 
 struct kv_wal_wait kv_wal_wait(const struct kv_wal *wal)
 {
-    const struct kv_wal_batch *batch =
-        wal->batch_under_way ? wal->batch_under_way : wal->first_batch;
+    const struct kv_wal_batch *batch = wal->first_started ? wal->first_started : wal->first_batch;
     struct kv_wal_wait wait = {.syncs = wal->stats.syncs};
 
     if (batch && !wal->is_dead && !kv_wal_is_out_of_room(wal)) {
-        const bool awaits_spare = batch != wal->batch_under_way && batch->begins;
+        const bool awaits_spare = batch != wal->first_started && batch->begins;
 
         wait.bytes = kv_wal_batch_bytes(batch) + (awaits_spare ? wal->segment_bytes : 0);
     }
@@ -728,7 +597,7 @@ struct kv_wal_wait kv_wal_wait(const struct kv_wal *wal)
 
 bool kv_wal_is_idle(const struct kv_wal *wal)
 {
-    return !wal->batch_under_way && !wal->first_batch && !wal->chore.under_way && !wal->reads &&
+    return !wal->first_started && !wal->first_batch && !wal->chore.under_way && !wal->reads &&
            !wal->probe.segment;
 }
 
@@ -750,6 +619,7 @@ uint64_t kv_wal_synced_sequence(const struct kv_wal *wal)
 void kv_wal_stats(const struct kv_wal *wal, struct kv_wal_stats *ret_stats)
 {
     *ret_stats = wal->stats;
+    ret_stats->gap_ns = wal->overlap.gap_ns;
     ret_stats->segments = wal->n_segments;
     ret_stats->disk_bytes = 0;
     for (size_t i = 0; i < wal->n_segments; i++) {

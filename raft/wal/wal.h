@@ -5,7 +5,8 @@
  * and in jobs of the workers. Writes are numbered by a write sequence (1, 2, ...):
  * kv_wal_ops.synced(seq) says that everything written up to seq is on disk. Group commit: while one
  * sync runs, writes gather in memory (at most KV_WAL_QUEUE_BYTES_MAX, kv_wal_is_full()) and go out
- * as one with the next.
+ * as one with the next. On a slow disk up to KV_WAL_WRITES_MAX syncs overlap (overlap.h). They are
+ * reported in order.
  *
  * Without room for the next segment the log stands still (kv_wal_is_full) and tries again at each
  * kv_wal_tick; nothing is lost.
@@ -42,7 +43,10 @@ struct kv_wal_options {
     struct kv_disk disk;
     struct kv_worker log_worker;  /* write and sync */
     struct kv_worker file_worker; /* zero-fill of the next segment, reads of old entries */
-    uint64_t cluster_id;          /* stamped in every segment header, checked at recovery */
+    /* Without ops no write is direct, and the clock is not used. */
+    struct kv_worker overlap_worker;
+    struct kv_clock clock;
+    uint64_t cluster_id; /* stamped in every segment header, checked at recovery */
     uint64_t node_id;
     /* Random: begins the checksums of a new log, so that no client can write bytes that look like
      * its records. Kept in the log from then on. */
@@ -105,9 +109,11 @@ uint64_t kv_wal_write_lent(struct kv_wal *wal,
                            struct kv_entry_batch *lender);
 /* The log continues at index + 1 whatever it held (an installed snapshot). */
 uint64_t kv_wal_write_boundary(struct kv_wal *wal, uint64_t index, uint64_t term);
-/* Hands what is queued to the log worker, if it is idle (else it goes by itself when the running
- * sync is done). Call at the end of each turn. */
+/* Starts to write what is queued, unless it must wait for a running sync. Call at the end of each
+ * turn. */
 void kv_wal_flush(struct kv_wal *wal);
+/* Returns when kv_wal_flush() is due though no sync has ended, or UINT64_MAX. */
+uint64_t kv_wal_deadline_ms(const struct kv_wal *wal);
 /* Call now and then (about once a second): writes the `synced` record after an idle second. */
 void kv_wal_tick(struct kv_wal *wal, uint64_t now_ms);
 
@@ -134,6 +140,8 @@ extern const uint64_t kv_wal_sync_bounds_ns[KV_WAL_SYNC_BUCKETS];
 
 struct kv_wal_stats {
     uint64_t syncs;
+    uint64_t overlapped_syncs; /* of these: started beside an earlier one */
+    uint64_t gap_ns;           /* between the starts of syncs that overlap; 0: none do now */
     uint64_t sync_counts[KV_WAL_SYNC_BUCKETS + 1];
     uint64_t sync_ns_total;
     uint64_t sync_ns_max;
@@ -145,6 +153,8 @@ void kv_wal_stats(const struct kv_wal *wal, struct kv_wal_stats *ret_stats);
 /* Size of the log from the entry at index on, to some bytes; of the whole log if it begins later.
  */
 uint64_t kv_wal_bytes_from(const struct kv_wal *wal, uint64_t index);
+/* Returns the bytes of padding after the entry at index, less those of up to 64 KiB of log. */
+uint64_t kv_wal_padding_after(const struct kv_wal *wal, uint64_t index);
 
 /* Reads entries back on the file worker, from first_index on, at least one, until max_bytes or
  * last_index. Entries that are not synced yet are not found: the caller still has those. */

@@ -649,6 +649,7 @@ static void fill_replica_status(struct kv_node *node, struct kv_node_status *ret
     ret_status->snapshot_progress =
         kv_replica_snapshot_progress(node->replica, node->options.node_id);
     ret_status->wal_syncs = status->wal.syncs;
+    ret_status->wal_overlapped_syncs = status->wal.overlapped_syncs;
     ret_status->wal_sync_ns_total = status->wal.sync_ns_total;
     ret_status->wal_sync_ns_max = status->wal.sync_ns_max;
     memcpy(

@@ -145,7 +145,6 @@ static bool propose_entry(struct kv_node *node,
     /* Other entries can follow each other without end, and must not prolong a wait. */
     if (batch->from == KV_OP_QUEUED) {
         node->flow.pace.index = proposal->index;
-        node->flow.pace.n_syncs = node->replica_status.wal.syncs;
         kv_flow_pace_proposed(&node->flow.pace, proposal->slots, proposal->n_slots, now_ns);
     }
     node->proposals[(node->proposals_first + node->n_proposals++) % KV_PROPOSALS_MAX] = *proposal;

@@ -114,7 +114,7 @@ struct kv_disk kv_read_only_init(struct kv_read_only *view, struct kv_disk real)
     };
 
     *view = (struct kv_read_only){real, -1};
-    return (struct kv_disk){&ops, view, real.name};
+    return (struct kv_disk){.ops = &ops, .disk = view, .name = real.name};
 }
 
 void kv_read_only_deinit(struct kv_read_only *view)

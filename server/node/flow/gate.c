@@ -73,8 +73,8 @@ bool kv_flow_opens(struct kv_node *node)
         kv_flow_note(&node->flow, KV_FLOW_LINKS);
         return false;
     }
-    if (pace->is_syncing &&
-        (status->wal.syncs != pace->n_syncs || status->commit_index >= pace->index)) {
+    pace->gap_ns = status->wal.gap_ns;
+    if (pace->is_syncing && kv_max_u64(status->stored_index, status->commit_index) >= pace->index) {
         kv_flow_pace_synced(pace, kv_node_now_ns(node));
     }
     if (!status->has_room || !status->can_write) {

@@ -133,7 +133,10 @@ kv_flow_pace_decide(struct kv_flow_pace *pace, const struct kv_flow_batch *batch
     }
     /* Another entry would only wait in the log of each node. */
     if (pace->is_syncing) {
-        return (struct kv_flow_wait){pace->proposed_ns + SYNC_NS_MAX, KV_FLOW_SYNC};
+        const uint64_t gap_ns = pace->gap_ns > 0 ? pace->gap_ns : SYNC_NS_MAX;
+
+        return (struct kv_flow_wait){pace->proposed_ns + kv_min_u64(gap_ns, SYNC_NS_MAX),
+                                     KV_FLOW_SYNC};
     }
     if (pace->n_awaited == 0 || pace->n_prompt_writes * 2 <= batch->n_writes) {
         return (struct kv_flow_wait){0};

@@ -28,10 +28,10 @@ struct kv_flow_pace {
     uint64_t n_entries;
     uint64_t index;
     uint64_t proposed_ns;
-    uint64_t n_syncs; /* of the log before it */
-    bool is_syncing;  /* no sync has ended since, and it is not committed */
+    bool is_syncing;  /* it is neither synced here nor committed */
     size_t n_awaited; /* its prompt clients that have not returned */
 
+    uint64_t gap_ns;         /* between the log's syncs while they overlap, or 0 */
     size_t n_prompt_writes;  /* queued since that entry */
     uint64_t last_sync_ns;   /* how long is_syncing lasted */
     uint64_t sync_ns;        /* the moving average of that */
@@ -102,7 +102,7 @@ struct kv_flow_wait
 kv_flow_pace_decide(struct kv_flow_pace *pace, const struct kv_flow_batch *batch, uint64_t now_ns);
 /* Notes a write of this client, before it is queued. now_ns matters only for its first one. */
 void kv_flow_pace_arrived(struct kv_flow_pace *pace, struct kv_listener *client, uint64_t now_ns);
-/* Notes an entry with these writes. Its index and n_syncs are the caller's to set. */
+/* Notes an entry with these writes. Its index is the caller's to set. */
 void kv_flow_pace_proposed(struct kv_flow_pace *pace,
                            struct kv_op *const *writes,
                            size_t n,

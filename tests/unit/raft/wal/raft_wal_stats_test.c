@@ -113,7 +113,7 @@ static void the_first_write_of_a_block_fills_it(void **state)
     append_many(1, 1);
     wal_rig_close(&rig);
     ops = *fake_disk_ops(disk)->ops;
-    watched = (struct kv_disk){&ops, fake_disk_ops(disk)->disk, "data"};
+    watched = (struct kv_disk){.ops = &ops, .disk = fake_disk_ops(disk)->disk, .name = "data"};
     wal_rig_init(&rig, &watched, SEGMENT_BYTES);
     assert_int_equal(wal_rig_open(&rig), 0);
     ops.pwrite = write_whole_blocks;

@@ -35,6 +35,12 @@ static void each_wait_has_its_end_and_its_reason(void **state)
         {{.pace = far}, .batch = {1, 1, false, 8}},
         {{.pace = syncing}, {64 * KV_KIB, 1, true, 1}, 4, KV_FLOW_SYNC},
         {{.pace = syncing}, .batch = {64 * KV_KIB + 1, 1, true, 1}},
+        {{.pace = {.proposed_ns = NOW - MS, .is_syncing = true, .gap_ns = 3 * MS}},
+         {1, 1, true, 1},
+         2,
+         KV_FLOW_SYNC},
+        {{.pace = {.proposed_ns = NOW - MS, .is_syncing = true, .gap_ns = MS}},
+         .batch = {1, 1, true, 1}},
         {{.pace = awaiting}, {1, 3, true, 0}, 6, KV_FLOW_GATHERING},
         {{.pace = awaiting}, .batch = {1, 4, true, 0}},
     };
