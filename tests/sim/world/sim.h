@@ -125,7 +125,7 @@ struct sim_place {
     char name[KV_WAL_NAME_BYTES];
     uint64_t offset;
 };
-enum { SIM_PLACES = 4 };
+enum { SIM_PLACES = 3 + KV_WAL_WRITES_MAX, SIM_WORKERS = 5 };
 
 struct sim_node {
     struct sim *sim;
@@ -164,7 +164,7 @@ struct sim_node {
     bool cut_snapshot;   /* the disk is cut in the next job of the snapshot worker */
     bool cut_at_release; /* when the log next releases segments */
     unsigned flaps;      /* it is killed so many times more, each time soon after its start */
-    struct sim_worker workers[4];
+    struct sim_worker workers[SIM_WORKERS];
     struct sim_clock clock, boot_clock;
     uint64_t told_ns;        /* by its clock, which is slow to look at */
     uint64_t timer_ms;       /* on its clock */
@@ -174,6 +174,7 @@ struct sim_node {
     unsigned slow_disk;        /* jobs take so many times longer; 0: not */
     struct sim_place places[SIM_PLACES];
     unsigned n_places;
+    uint64_t begun_record, durable_record; /* the last of the log that the checkers know as such */
     enum kv_role last_role;
     uint64_t last_term;
     struct sim_conn *conns;
@@ -482,8 +483,11 @@ void sim_strike_end(struct sim *sim, const struct sim_event *event);
 /* sim_watch.c: what nodes do is told to the checkers */
 void sim_watch_start(struct sim_node *node);
 void sim_watch_turn(struct sim_node *node);
-/* Before it: does it begin the log anew behind a snapshot? */
-bool sim_watch_job(struct sim_node *node, struct kv_job *job, bool before);
+/* Notes the batches that the log has started. Does one begin the log anew behind a snapshot? */
+bool sim_watch_started_batches(struct sim_node *node);
+/* Notes the batches that are written, up to the first that is not. */
+void sim_watch_written_batches(struct sim_node *node);
+bool sim_batch_has_run(const struct kv_wal_batch *batch);
 void sim_watch_message(struct sim_node *node, struct kv_slice message);
 
 /* sim_snapshots.c */

@@ -200,7 +200,7 @@ static void fill_before_segment(struct sim_node *node, const struct kv_job *job)
     uint64_t least = replica->snapshots.n_kept > 0
                          ? replica->snapshots.kept[0].descriptor.size_bytes * 5 / 4
                          : 0;
-    bool is_awaited = !wal->batch_under_way && wal->first_batch && wal->first_batch->begins;
+    bool is_awaited = !wal->first_started && wal->first_batch && wal->first_batch->begins;
 
     least = least > segment / 2 ? least : segment / 2;
     if (sim->profile.fault_every_ms[SIM_FULL_DISK] == 0 || sim->profile.full_times == 1 ||

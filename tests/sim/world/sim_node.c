@@ -2,6 +2,7 @@
 #include "tests/sim/world/sim.h"
 
 #include "common/assert.h"
+#include "common/reached.h"
 #include "tests/sim/world/shape.h"
 #include "tests/sim/world/sim_leases.h"
 
@@ -31,6 +32,8 @@ enum {
     LOG_WORKER = 0,
     FILE_WORKER = 1,
     SNAPSHOT_WORKER = 2,
+    OVERLAP_WORKER = 4,
+    BUFFERED_EVERY = 5, /* node has a disk without direct writes */
     UPGRADE_WAIT_MS = 2000
 };
 
@@ -146,12 +149,17 @@ void sim_node_set_rate(struct sim_node *node, uint64_t rate_ppm)
 
 /* ---------------------------------------------------------------- workers */
 
+static bool is_of_log(unsigned lane)
+{
+    return lane == LOG_WORKER || lane == OVERLAP_WORKER;
+}
+
 /* Of disks that are slow for one file and not for another. */
 static bool feels_disk(const struct sim_worker *worker)
 {
     const struct sim_node *node = worker->node;
 
-    return worker == &node->workers[LOG_WORKER] || !node->sim->profile.slow_log_alone;
+    return is_of_log((unsigned)(worker - node->workers)) || !node->sim->profile.slow_log_alone;
 }
 
 static uint64_t job_ns(struct sim_node *node, const struct sim_worker *worker)
@@ -178,7 +186,9 @@ static void worker_submit(void *arg, struct kv_job *job)
     struct sim_worker *worker = arg;
     struct sim_node *node = worker->node;
     struct sim *sim = node->sim;
-    uint64_t begin_ns = worker->free_ns > sim->now_ns ? worker->free_ns : sim->now_ns;
+    /* The overlap worker has a thread for each job, so these end in any order. */
+    const bool is_busy = worker != &node->workers[OVERLAP_WORKER] && worker->free_ns > sim->now_ns;
+    uint64_t begin_ns = is_busy ? worker->free_ns : sim->now_ns;
 
     if (node->is_closing) {
         return;
@@ -193,6 +203,7 @@ static void worker_submit(void *arg, struct kv_job *job)
                                 .node = (uint8_t)node->id,
                                 .lane = (uint8_t)(worker - node->workers),
                                 .incarnation = node->incarnation,
+                                .number = sim->now_ns,
                                 .data = job});
 }
 
@@ -211,7 +222,7 @@ static bool is_of_segments(const struct sim_node *node, unsigned lane, const str
 static void before_job(struct sim_node *node, unsigned lane, struct kv_job *job)
 {
     struct sim *sim = node->sim;
-    bool is_boundary = lane == LOG_WORKER && sim_watch_job(node, job, true);
+    bool is_boundary = is_of_log(lane) && sim_watch_started_batches(node);
     bool is_cut = lane == SNAPSHOT_WORKER && node->cut_snapshot;
     bool is_fetch =
         lane == SNAPSHOT_WORKER && node->node->replica->snapshots.fetch.state != KV_FETCH_NONE;
@@ -252,6 +263,7 @@ void sim_node_run_job(struct sim_node *node, struct sim_event *event)
         sim_disk_before_job(node, job);
         sim_snapshots_before_job(node);
     }
+    fake_disk_set_latency(node->disk, sim->now_ns - event->number);
     job->run(job);
     if (event->lane == SNAPSHOT_WORKER &&
         node->node->replica->snapshots.fetch.state != KV_FETCH_NONE) {
@@ -263,8 +275,8 @@ void sim_node_run_job(struct sim_node *node, struct sim_event *event)
         sim_node_restart_later(node);
         return;
     }
-    if (event->lane == LOG_WORKER) {
-        (void)sim_watch_job(node, job, false);
+    if (is_of_log(event->lane)) {
+        sim_watch_written_batches(node);
     } else if (event->lane == SNAPSHOT_WORKER) {
         sim_snapshots_look(node);
     }
@@ -476,14 +488,23 @@ static void cut_start(struct sim_node *node)
     }
 }
 
+static struct kv_disk disk_of(struct sim_node *node)
+{
+    if ((node->sim->options.seed + node->id) % BUFFERED_EVERY != 0) {
+        fake_disk_allow_direct(node->disk);
+    }
+    return *fake_disk_ops(node->disk);
+}
+
 void sim_node_start(struct sim_node *node)
 {
     struct sim *sim = node->sim;
     struct kv_error error = {0};
     const uint32_t version = node->version = sim_version_now(node);
     struct kv_env env = {
-        .disk = *fake_disk_ops(node->disk),
+        .disk = disk_of(node),
         .log_worker = {&worker_ops, &node->workers[0]},
+        .overlap_worker = {&worker_ops, &node->workers[OVERLAP_WORKER]},
         .file_worker = {&worker_ops, &node->workers[1]},
         .snapshot_worker = {&worker_ops, &node->workers[2]},
         .read_worker = {&worker_ops, &node->workers[3]},
@@ -529,7 +550,7 @@ void sim_node_start(struct sim_node *node)
     node->incarnation++;
     node->paused_until_ns = node->hash_error = 0;
     node->timer_ms = node->timer_event_ns = UINT64_MAX;
-    for (unsigned i = 0; i < 4; i++) {
+    for (unsigned i = 0; i < SIM_WORKERS; i++) {
         node->workers[i] = (struct sim_worker){.node = node};
     }
     sim->counts.restarts++;
@@ -550,12 +571,35 @@ void sim_node_start(struct sim_node *node)
     sim_node_turn(node);
 }
 
+/* Each direct write in progress may have begun. A loss of power then keeps any of its sectors. */
+static void begin_direct_writes(struct sim_node *node)
+{
+    const struct kv_wal *wal = node->node->replica->wal;
+
+    if (!node->has_log) {
+        return;
+    }
+    fake_disk_cut_at(node->disk, 0);
+    fake_disk_leave_unfinished(node->disk);
+    for (struct kv_wal_batch *batch = wal->first_started; batch; batch = batch->next) {
+        if (batch->is_direct && !sim_batch_has_run(batch) &&
+            sim_chance(node->sim, SIM_RANDOM_DISK, 700)) {
+            if (wal->n_started > 1) {
+                KV_REACHED("wal-overlap-torn");
+            }
+            (void)sim_watch_started_batches(node);
+            batch->job.run(&batch->job);
+        }
+    }
+}
+
 /* What closing a node answers is heard by nobody. */
 void sim_node_end(struct sim_node *node, enum sim_end how)
 {
     struct sim *sim = node->sim;
 
     KV_ASSERT(node->is_up);
+    begin_direct_writes(node);
     node->is_closing = true;
     node->is_up = false;
     node->incarnation++;

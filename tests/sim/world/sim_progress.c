@@ -15,7 +15,6 @@ enum {
     PHASE_MAX_MS = 600000,
     TOGETHER_MS = 250,
     SLOW_JOB_MAX_MS = 2500,
-    NODE_WORKERS = 4,
 };
 /* Later than the end of any run. */
 #define NEVER_NS (UINT64_C(86400000) * SIM_MS)
@@ -72,7 +71,7 @@ static void mend(struct sim_node *node)
     const uint64_t by_ns = never_ns - last_job_ns(sim, node->id);
 
     sim_hasten_jobs(sim, node->id, never_ns, by_ns);
-    for (unsigned i = 0; i < NODE_WORKERS; i++) {
+    for (unsigned i = 0; i < SIM_WORKERS; i++) {
         node->workers[i].free_ns -= node->workers[i].free_ns >= never_ns ? by_ns : 0;
     }
     node->stalled_until_ns = node->slow_disk = 0;

@@ -136,6 +136,7 @@ void sim_watch_start(struct sim_node *node)
     node->last_role = KV_ROLE_STARTING;
     node->last_term = 0;
     node->n_places = 0;
+    node->begun_record = node->durable_record = 0;
     sim_snapshots_look(node);
     tell_recovery(node);
     watch_rest_of_log(node);
@@ -413,17 +414,37 @@ static bool watch_intent(struct sim_node *node, const struct kv_wal_batch *batch
     return has_boundary;
 }
 
-bool sim_watch_job(struct sim_node *node, struct kv_job *job, bool before)
+bool sim_watch_started_batches(struct sim_node *node)
 {
-    const struct kv_wal_batch *batch = (struct kv_wal_batch *)job;
+    const struct kv_wal_batch *batch = node->node->replica->wal->first_started;
+    bool has_boundary = false;
 
-    if (before) {
-        return watch_intent(node, batch);
+    for (; batch; batch = batch->next) {
+        if (batch->last_record > node->begun_record) {
+            has_boundary = watch_intent(node, batch) || has_boundary;
+            node->begun_record = batch->last_record;
+        }
     }
-    if (batch->status == 0) {
-        watch_batch(node, batch);
+    return has_boundary;
+}
+
+bool sim_batch_has_run(const struct kv_wal_batch *batch)
+{
+    return batch->failed != NULL;
+}
+
+/* Recovery ends at a gap, so a batch counts only when all before it are on the disk. */
+void sim_watch_written_batches(struct sim_node *node)
+{
+    const struct kv_wal *wal = node->node->replica->wal;
+    const struct kv_wal_batch *batch = wal->is_dead ? NULL : wal->first_started;
+
+    for (; batch && sim_batch_has_run(batch) && batch->status == 0; batch = batch->next) {
+        if (batch->last_record > node->durable_record) {
+            watch_batch(node, batch);
+            node->durable_record = batch->last_record;
+        }
     }
-    return false;
 }
 
 /* ---------------------------------------------------------------- messages */

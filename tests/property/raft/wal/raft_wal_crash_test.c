@@ -1,7 +1,7 @@
 /* Random writes, truncations, votes, boundaries and releases, with crashes at any call to the disk
  * and any part of what was not synced kept: after recovery all that was reported synced is there,
  * the rest is a clean prefix of what was written, and nothing else. A failing seed is printed;
- * KV_SEED replays it. */
+ * KV_SEED replays it. A second round has direct writes that overlap, and end in any order. */
 #include "tests/support/c/raft/wal_rig.h"
 #include "tests/support/c/random.h"
 #include "tests/support/c/seeds.h"
@@ -15,7 +15,7 @@
 
 #include <cmocka.h>
 
-enum { INDEXES_MAX = 4096, EVENTS_MAX = 8192, SEEDS = 400, STEPS = 400 };
+enum { INDEXES_MAX = 4096, EVENTS_MAX = 8192, SEEDS = 400, STEPS = 400, LATENCY_NS = 2000000 };
 
 /* What a log should hold. */
 struct model {
@@ -51,11 +51,13 @@ struct run {
     uint64_t next_id;
     uint64_t now_ms;
     unsigned n_crashes, n_torn, n_releases, n_recovery_crashes;
-    unsigned n_room_made; /* a release let a log go on that stood still for want of room */
+    unsigned n_room_made;  /* a release let a log go on that stood still for want of room */
+    unsigned n_overlapped; /* crashes that met an overlapped write */
 };
 
 static struct run *run;
 static uint64_t present_seed;
+static bool overlaps;
 
 static uint64_t below(uint64_t n)
 {
@@ -121,7 +123,7 @@ static void write_entries(bool truncate)
     struct kv_wal_entry entries[8];
     uint64_t first = run->now.last_index + 1;
     uint64_t sequence, id = run->next_id;
-    size_t n = 1 + below(8);
+    size_t n = 1 + below(overlaps && below(8) > 0 ? 2 : 8);
 
     if (truncate && first_loose() <= run->now.last_index) {
         first = first_loose() + below(run->now.last_index - first_loose() + 1);
@@ -281,12 +283,28 @@ static void judge(uint64_t synced)
     run->n_torn += state->torn_bytes > 0;
 }
 
+/* Each overlapped write may have begun. The crash then keeps any of its sectors. */
+static void begin_overlapped_writes(void)
+{
+    struct kv_job *job = run->rig.overlap_worker.first;
+
+    run->n_overlapped += job != NULL;
+    fake_disk_cut_at(run->disk, 0);
+    fake_disk_leave_unfinished(run->disk);
+    for (; job; job = job->next) {
+        if (below(4) > 0) {
+            job->run(job);
+        }
+    }
+}
+
 static void crash(void)
 {
     uint64_t synced = run->rig.synced;
     int status;
 
     run->n_crashes++;
+    begin_overlapped_writes();
     if (below(3) == 0) {
         /* Killed, even between a write and its sync: the disk goes on. */
         fake_disk_cut_at(run->disk, 0);
@@ -369,6 +387,20 @@ static void read_back(void)
     kv_wal_read_deinit(&check.read);
 }
 
+/* Time passes, and writes start and end in any order. */
+static void step_overlapped(void)
+{
+    run->rig.now_ns += below(LATENCY_NS / 2);
+    fake_disk_set_latency(run->disk, LATENCY_NS / 2 + below(LATENCY_NS));
+    kv_wal_flush(run->rig.wal);
+    if (below(3) == 0) {
+        wal_rig_step_at(&run->rig.overlap_worker, below(3));
+    }
+    if (below(3) == 0) {
+        wal_rig_step(below(2) ? &run->rig.log_worker : &run->rig.file_worker);
+    }
+}
+
 static void step(void)
 {
     uint64_t choice = below(100);
@@ -408,6 +440,9 @@ static void step(void)
     } else {
         crash();
     }
+    if (overlaps && !fake_disk_is_cut(run->disk)) {
+        step_overlapped();
+    }
     if (fake_disk_is_cut(run->disk)) {
         crash();
     }
@@ -423,9 +458,17 @@ static void one_seed(uint64_t seed)
                         .n_torn = total->n_torn,
                         .n_releases = total->n_releases,
                         .n_recovery_crashes = total->n_recovery_crashes,
-                        .n_room_made = total->n_room_made};
+                        .n_room_made = total->n_room_made,
+                        .n_overlapped = total->n_overlapped};
     run->disk = fake_disk_new(seed);
-    wal_rig_init(&run->rig, fake_disk_ops(run->disk), 4096 + 512 * below(8));
+    if (overlaps) {
+        fake_disk_allow_direct(run->disk);
+        /* Some segments end within a block. */
+        wal_rig_init(&run->rig, fake_disk_ops(run->disk), 8192 + 1288 * below(8));
+        wal_rig_allow_overlap(&run->rig);
+    } else {
+        wal_rig_init(&run->rig, fake_disk_ops(run->disk), 4096 + 512 * below(8));
+    }
     assert_int_equal(wal_rig_open(&run->rig), 0);
     for (int i = 0; i < STEPS; i++) {
         step();
@@ -460,14 +503,22 @@ static void crashes_lose_nothing_synced(void **state)
     if (seeds.last - seeds.first + 1 >= SEEDS) {
         assert_true(run->n_crashes > SEEDS && run->n_torn > 20 && run->n_recovery_crashes > 20 &&
                     run->n_releases > SEEDS && run->n_room_made > 20);
+        assert_true(!overlaps || run->n_overlapped > SEEDS / 4);
     }
     free(run);
+}
+
+static void crashes_during_overlapped_writes_lose_nothing_synced(void **state)
+{
+    overlaps = true;
+    crashes_lose_nothing_synced(state);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(crashes_lose_nothing_synced),
+        cmocka_unit_test(crashes_during_overlapped_writes_lose_nothing_synced),
     };
     int n_failed = cmocka_run_group_tests(tests, NULL, NULL);
 

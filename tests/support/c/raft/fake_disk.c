@@ -246,6 +246,17 @@ static int disk_open(void *arg, const char *path, unsigned flags, struct kv_file
     return 0;
 }
 
+static struct kv_file *disk_open_direct(void *arg, const char *path)
+{
+    const struct fake_disk *disk = arg;
+    struct kv_file *file = NULL;
+
+    if (disk->disk.block_bytes > 0 && disk_open(arg, path, KV_DISK_WRITE, &file) == 0) {
+        file->is_direct = true;
+    }
+    return file;
+}
+
 static void disk_close(void *arg, struct kv_file *file)
 {
     struct fake_disk *disk = arg;
@@ -300,7 +311,7 @@ static size_t without_padding(const uint8_t *data, size_t size)
 }
 
 static int
-disk_pwrite(void *arg, struct kv_file *file, const void *data, size_t size, uint64_t offset)
+write_cached(void *arg, struct kv_file *file, const void *data, size_t size, uint64_t offset)
 {
     struct fake_disk *disk = arg;
     struct inode *inode = file->inode;
@@ -338,6 +349,42 @@ static void write_back(struct fake_disk *disk, struct inode *inode, unsigned per
         inode->dirty[sector] = 0;
     }
     inode->first_dirty = inode->end_dirty = 0;
+}
+
+/* A direct write makes its own sectors durable, and no others. After a failure it has some. */
+static int write_direct(
+    struct fake_disk *disk, struct kv_file *file, const void *data, size_t size, uint64_t offset)
+{
+    struct inode *inode = file->inode;
+    int status;
+
+    KV_ASSERT((uintptr_t)data % KV_DISK_BLOCK_BYTES == 0 && offset + size <= inode->size);
+    KV_ASSERT(offset % disk->disk.block_bytes == 0 && size % disk->disk.block_bytes == 0);
+    status = write_cached(disk, file, data, size, offset);
+    if (status != 0 || disk->leaves_unfinished) {
+        return status;
+    }
+    status = begin_change(disk, error_in(disk, disk->sync_error, file, false));
+    for (uint64_t at = offset; at < offset + size && !disk->is_cut; at += SECTOR_BYTES) {
+        if (status == 0 || next_random(disk) % 2) {
+            memcpy(inode->durable + at, inode->data + at, SECTOR_BYTES);
+        }
+        inode->dirty[at / SECTOR_BYTES] = 0;
+    }
+    disk->busy_ns += disk->latency_ns;
+    return status;
+}
+
+static int
+disk_pwrite(void *arg, struct kv_file *file, const void *data, size_t size, uint64_t offset)
+{
+    return file->is_direct ? write_direct(arg, file, data, size, offset)
+                           : write_cached(arg, file, data, size, offset);
+}
+
+static uint64_t disk_now_ns(void *arg)
+{
+    return ((const struct fake_disk *)arg)->busy_ns;
 }
 
 static int disk_sync(void *arg, struct kv_file *file)
@@ -524,6 +571,7 @@ static int disk_lock(void *arg, const char *path)
 
 static const struct kv_disk_ops ops = {
     .open = disk_open,
+    .open_direct = disk_open_direct,
     .close = disk_close,
     .pread = disk_pread,
     .pwrite = disk_pwrite,
@@ -540,6 +588,7 @@ static const struct kv_disk_ops ops = {
     .free_bytes = disk_free_bytes,
     .lock = disk_lock,
     .forget = disk_forget,
+    .now_ns = disk_now_ns,
 };
 
 struct fake_disk *fake_disk_new(uint64_t seed)
@@ -548,7 +597,7 @@ struct fake_disk *fake_disk_new(uint64_t seed)
 
     KV_ASSERT(disk);
     disk->random = kv_test_random_start(seed);
-    disk->disk = (struct kv_disk){&ops, disk, "disk"};
+    disk->disk = (struct kv_disk){.ops = &ops, .disk = disk, .name = "disk"};
     return disk;
 }
 
@@ -557,7 +606,7 @@ void fake_disk_close_all(struct fake_disk *disk)
     while (disk->open_files) {
         disk_close(disk, disk->open_files);
     }
-    disk->locked = false;
+    disk->locked = disk->leaves_unfinished = false;
 }
 
 void fake_disk_free(struct fake_disk *disk)

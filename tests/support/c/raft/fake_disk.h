@@ -12,6 +12,13 @@ struct fake_disk *fake_disk_new(uint64_t seed);
 void fake_disk_free(struct fake_disk *disk);
 const struct kv_disk *fake_disk_ops(struct fake_disk *disk);
 
+/* The disk has direct writes from now on, in blocks of one sector. Before fake_disk_ops(). */
+void fake_disk_allow_direct(struct fake_disk *disk);
+/* Each direct write takes so long by the disk's clock. */
+void fake_disk_set_latency(struct fake_disk *disk, uint64_t latency_ns);
+/* Until the process ends, direct writes stay in progress: a crash tears them. */
+void fake_disk_leave_unfinished(struct fake_disk *disk);
+
 /* Power loss: each unsynced sector and name change survives or not, by chance. Open files are
  * forgotten (closing them does nothing), the lock is free. Ends a cut. */
 void fake_disk_crash(struct fake_disk *disk);

@@ -91,6 +91,21 @@ void fake_disk_flip(struct fake_disk *disk, const char *path, uint64_t offset, u
     name->inode->data[offset] ^= (uint8_t)(1u << bit);
 }
 
+void fake_disk_allow_direct(struct fake_disk *disk)
+{
+    disk->disk.block_bytes = SECTOR_BYTES;
+}
+
+void fake_disk_set_latency(struct fake_disk *disk, uint64_t latency_ns)
+{
+    disk->latency_ns = latency_ns;
+}
+
+void fake_disk_leave_unfinished(struct fake_disk *disk)
+{
+    disk->leaves_unfinished = true;
+}
+
 struct fake_disk *fake_disk_copy(const struct fake_disk *disk)
 {
     struct fake_disk *copy = fake_disk_new(disk->random);

@@ -39,6 +39,7 @@ struct change {
 struct kv_file {
     struct inode *inode;
     struct kv_file *next;
+    bool is_direct;
 };
 
 struct fake_disk {
@@ -61,6 +62,8 @@ struct fake_disk {
     bool is_cut;
     uint64_t size_max;
     bool locked;
+    bool leaves_unfinished; /* direct writes */
+    uint64_t latency_ns, busy_ns;
 };
 
 struct name *fake_disk_find(struct name *names, size_t n, const char *path);

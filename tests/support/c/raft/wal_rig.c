@@ -2,6 +2,7 @@
 #include "tests/support/c/random.h"
 
 #include "common/assert.h"
+#include "common/log.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -21,20 +22,30 @@ static void submit(void *arg, struct kv_job *job)
 
 static const struct kv_worker_ops worker_ops = {submit};
 
-bool wal_rig_step(struct wal_rig_worker *worker)
+bool wal_rig_step_at(struct wal_rig_worker *worker, size_t place)
 {
+    struct kv_job *before = NULL;
     struct kv_job *job = worker->first;
 
+    for (; job && place > 0; place--) {
+        before = job;
+        job = job->next;
+    }
     if (!job) {
         return false;
     }
-    worker->first = job->next;
-    if (!worker->first) {
-        worker->last = NULL;
+    *(before ? &before->next : &worker->first) = job->next;
+    if (worker->last == job) {
+        worker->last = before;
     }
     job->run(job);
     job->done(job);
     return true;
+}
+
+bool wal_rig_step(struct wal_rig_worker *worker)
+{
+    return wal_rig_step_at(worker, 0);
 }
 
 static void on_synced(void *arg, uint64_t sequence)
@@ -71,6 +82,20 @@ void wal_rig_init(struct wal_rig *rig, const struct kv_disk *disk, uint64_t segm
     };
 }
 
+static uint64_t now_ns(void *arg)
+{
+    return ((const struct wal_rig *)arg)->now_ns;
+}
+
+void wal_rig_allow_overlap(struct wal_rig *rig)
+{
+    static const struct kv_clock_ops clock_ops = {.now_ns = now_ns};
+
+    kv_log_set_level(KV_LOG_WARN); /* each open logs its way of writing */
+    rig->options.overlap_worker = (struct kv_worker){&worker_ops, &rig->overlap_worker};
+    rig->options.clock = (struct kv_clock){&clock_ops, rig};
+}
+
 int wal_rig_open(struct wal_rig *rig)
 {
     KV_ASSERT(!rig->wal);
@@ -84,12 +109,13 @@ void wal_rig_close(struct wal_rig *rig)
 {
     kv_wal_close(rig->wal);
     rig->wal = NULL;
-    rig->log_worker = rig->file_worker = (struct wal_rig_worker){0};
+    rig->log_worker = rig->overlap_worker = rig->file_worker = (struct wal_rig_worker){0};
 }
 
 void wal_rig_run(struct wal_rig *rig)
 {
-    while (wal_rig_step(&rig->log_worker) || wal_rig_step(&rig->file_worker)) {
+    while (wal_rig_step(&rig->log_worker) || wal_rig_step(&rig->overlap_worker) ||
+           wal_rig_step(&rig->file_worker)) {
     }
 }
 

@@ -15,13 +15,17 @@ struct wal_rig {
     struct kv_wal_options options; /* set by wal_rig_init, may be changed before wal_rig_open */
     struct kv_wal *wal;
     struct wal_rig_worker log_worker;
+    struct wal_rig_worker overlap_worker;
     struct wal_rig_worker file_worker;
+    uint64_t now_ns; /* the log's clock */
     uint64_t synced; /* as last reported */
     unsigned n_failed;
     struct kv_error error; /* of the last open, or of the failure */
 };
 
 void wal_rig_init(struct wal_rig *rig, const struct kv_disk *disk, uint64_t segment_bytes);
+/* Lets the log write directly and overlap, if its disk can. Before wal_rig_open. */
+void wal_rig_allow_overlap(struct wal_rig *rig);
 /* As kv_wal_open; the error is in rig->error. */
 int wal_rig_open(struct wal_rig *rig);
 /* Forgets jobs that did not run. */
@@ -29,6 +33,8 @@ void wal_rig_close(struct wal_rig *rig);
 
 /* Runs one job to its end; false when there is none. */
 bool wal_rig_step(struct wal_rig_worker *worker);
+/* The same for the job that has so many before it. */
+bool wal_rig_step_at(struct wal_rig_worker *worker, size_t place);
 /* Runs jobs until none is left. */
 void wal_rig_run(struct wal_rig *rig);
 /* Flushes and runs everything. */
