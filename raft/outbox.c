@@ -1,6 +1,7 @@
 #include "raft/outbox.h"
 
 #include "common/assert.h"
+#include "common/list.h"
 #include "common/reached.h"
 #include "raft/peer_codec.h"
 #include "raft/replica_internal.h"
@@ -14,6 +15,7 @@ struct kv_outbox_item {
     bool is_append;
     bool sent_some;
     bool is_repeated; /* a probe from where the peer stood before: one piece is enough */
+    bool may_gather;  /* it has only the entries that follow those sent */
     struct raft_append_entries append; /* entries not used; prev moves on as pieces are sent */
     uint64_t last_index;
     size_t size;
@@ -179,6 +181,7 @@ static int send_piece(struct kv_outbox *outbox,
     }
     if (status == 0 && n_entries > 0) {
         note_sent(outbox, &item->append, n_entries);
+        outbox->entries_ms = r->last_now_ms;
     }
     if (n_entries > 0) {
         item->append.prev_log_index += n_entries;
@@ -333,11 +336,71 @@ static enum pump pump_append(struct kv_outbox *outbox, struct kv_outbox_item *it
     return PUMP_DONE;
 }
 
+/* ---------------------------------------------------------------- spare peers */
+
+/* Tells whether nobody waits for the peer to get the item's entries, and they are few. */
+static bool gathers(const struct kv_outbox *outbox, const struct kv_outbox_item *item)
+{
+    struct kv_replica *r = outbox->replica;
+    const struct kv_peer *peer = KV_CONTAINER_OF(outbox, struct kv_peer, outbox);
+    const uint64_t first = item->append.prev_log_index + 1;
+    size_t bytes = 0;
+
+    if (!item->may_gather || item->next || !peer->is_spare || peer->awaits_commits ||
+        r->last_now_ms < peer->reads_until_ms ||
+        r->last_now_ms >= kv_outbox_gather_end_ms(outbox) ||
+        item->last_index - first + 1 >= KV_GATHERED_ENTRIES_MAX || !kv_replica_is_leader(r) ||
+        raft_transferee(&r->raft) != 0 || kv_wal_overlaps(r->wal)) {
+        return false;
+    }
+    for (uint64_t i = first; i <= item->last_index; i++) {
+        const struct kv_cached_entry *entry = kv_entry_cache_get(&r->cache, i);
+
+        bytes += entry ? entry->data.size : KV_GATHERED_BYTES_MAX;
+    }
+    return bytes < KV_GATHERED_BYTES_MAX;
+}
+
+/* Adds the entries to the item that gathers, if they follow its own. */
+static bool extend(struct kv_outbox *outbox, const struct raft_append_entries *append)
+{
+    struct kv_outbox_item *item = outbox->queues[KV_NET_ORDERED].last;
+
+    if (!item || !item->may_gather || append->n_entries == 0 || append->term != item->append.term ||
+        append->prev_log_index != item->last_index) {
+        return false;
+    }
+    KV_REACHED("outbox-gathers");
+    item->last_index += append->n_entries;
+    item->append.leader_commit = append->leader_commit;
+    item->gate_sequence = outbox->replica->gate_sequence;
+    outbox->last_prev_index = append->prev_log_index;
+    return true;
+}
+
+bool kv_outbox_is_gathering(const struct kv_outbox *outbox)
+{
+    const struct kv_outbox_item *item = outbox->queues[KV_NET_ORDERED].first;
+
+    return item && item->may_gather;
+}
+
+uint64_t kv_outbox_gather_end_ms(const struct kv_outbox *outbox)
+{
+    return outbox->entries_ms + KV_GATHER_MS;
+}
+
+/* ---------------------------------------------------------------- the queues */
+
 void kv_outbox_send_append(struct kv_outbox *outbox, const struct raft_append_entries *append)
 {
     struct kv_outbox_item *item;
 
     if (!outbox->connected || outbox->n_items >= KV_OUTBOX_ITEMS_MAX) {
+        return;
+    }
+    if (extend(outbox, append)) {
+        kv_outbox_pump(outbox);
         return;
     }
     item = malloc(sizeof *item);
@@ -348,6 +411,10 @@ void kv_outbox_send_append(struct kv_outbox *outbox, const struct raft_append_en
         .gate_sequence = outbox->replica->gate_sequence,
         .is_append = true,
         .is_repeated = append->n_entries > 0 && append->prev_log_index == outbox->last_prev_index,
+        .may_gather = append->n_entries > 0 && !outbox->queues[KV_NET_ORDERED].first &&
+                      gate_is_open(outbox, outbox->replica->gate_sequence) &&
+                      append->term == outbox->sent.term &&
+                      append->prev_log_index == outbox->sent.last_index,
         .append = *append,
         .last_index = append->prev_log_index + append->n_entries,
     };
@@ -366,7 +433,8 @@ void kv_outbox_pump(struct kv_outbox *outbox)
         while ((item = outbox->queues[cls].first) && gate_is_open(outbox, item->gate_sequence)) {
             if (!item->is_append) {
                 (void)net_send(outbox, cls, kv_slice_of(item->head, item->size), NULL, 0);
-            } else if (pump_append(outbox, item) == PUMP_BLOCKED) {
+            } else if ((item->may_gather = gathers(outbox, item)) ||
+                       pump_append(outbox, item) == PUMP_BLOCKED) {
                 break;
             }
             pop(outbox, cls);

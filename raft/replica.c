@@ -397,8 +397,13 @@ static void tell_commits(struct kv_replica *r)
         uint64_t due = peer->appended_ms + KV_COMMIT_NOTICE_MS;
         struct raft_append_entries notice;
 
-        if (now >= due || (peer->awaits_commits && is_all_committed) ||
-            peer->told_commit < peer->read_index) {
+        if (kv_outbox_is_gathering(&peer->outbox)) {
+            kv_outbox_pump(&peer->outbox);
+        }
+        if (kv_outbox_is_gathering(&peer->outbox)) {
+            r->notice_ms = kv_min_u64(r->notice_ms, kv_outbox_gather_end_ms(&peer->outbox));
+        } else if (now >= due || (peer->awaits_commits && is_all_committed) ||
+                   peer->told_commit < peer->read_index) {
             kv_replica_tell_commit(r, peer);
         } else if (due < r->notice_ms && make_commit_notice(r, peer, &notice)) {
             r->notice_ms = due;

@@ -52,12 +52,14 @@ struct kv_peer {
     unsigned n_ready;  /* these two as in struct kv_member_sight */
     unsigned n_absent;
     struct kv_outbox outbox;
-    uint64_t told_commit; /* commit index that it knows, or that is on its way to it */
-    uint64_t appended_ms; /* AppendEntries of whatever kind were last sent to it */
-    uint64_t read_index;  /* the last one that it was given */
-    bool awaits_commits;  /* as its last result said */
-    uint64_t offered_ms;  /* a snapshot was last offered to it; 0: never */
-    enum kv_room room;    /* as it said last */
+    uint64_t told_commit;    /* commit index that it knows, or that is on its way to it */
+    uint64_t appended_ms;    /* AppendEntries of whatever kind were last sent to it */
+    uint64_t read_index;     /* the last one that it was given */
+    bool awaits_commits;     /* as its last result said */
+    bool is_spare;           /* the last commit did not need it */
+    uint64_t reads_until_ms; /* it has asked for a read index, and may do so again until then */
+    uint64_t offered_ms;     /* a snapshot was last offered to it; 0: never */
+    enum kv_room room;       /* as it said last */
     struct kv_peer_disk disk;
     bool is_unfit; /* leadership is not handed to it */
     /* That we led, with entries that it had acknowledged, when the connection was made (guard 25);

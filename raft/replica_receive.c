@@ -218,6 +218,31 @@ static bool is_late(struct kv_replica *r, struct kv_peer *peer, const struct raf
     return kv_guard_13_is_late(&message->append_entries_result, raft_current_term(&r->raft), match);
 }
 
+static void begin_election_within(struct kv_replica *r, raft_time wait)
+{
+    const raft_time now = kv_replica_now_ms(r);
+    const raft_time randomized = r->raft.follower_state.randomized_election_timeout;
+
+    KV_ASSERT(raft_state(&r->raft) == RAFT_FOLLOWER);
+    if (now + wait < raft_timeout(&r->raft) && now + wait > randomized) {
+        r->raft.election_timer_start = now + wait - randomized;
+    }
+}
+
+/* A candidate with a shorter log cannot win, and a spare peer usually has one. So this node does
+ * not wait out the random time of its early election. */
+static void overtake_candidate(struct kv_replica *r, const struct raft_request_vote *request)
+{
+    const raft_time now = r->last_now_ms;
+
+    if (raft_state(&r->raft) == RAFT_FOLLOWER && r->raft.follower_state.current_leader.id == 0 &&
+        request->pre_vote && request->last_log_index < raft_last_index(&r->raft) &&
+        raft_timeout(&r->raft) <= now + KV_EARLY_ELECTION_MIN_MS + KV_EARLY_ELECTION_SPREAD_MS) {
+        KV_REACHED("candidate-overtaken");
+        begin_election_within(r, 0);
+    }
+}
+
 /* Guard 15. */
 static void receive_vote_request(struct kv_replica *r, struct raft_message *message)
 {
@@ -233,6 +258,7 @@ static void receive_vote_request(struct kv_replica *r, struct raft_message *mess
     }
     kv_replica_step_or_die(r, &event, "a request for a vote");
     r->raft.configuration = real;
+    overtake_candidate(r, &message->request_vote);
 }
 
 /* How many entries after `match` may be on their way to a peer. */
@@ -379,6 +405,7 @@ static void dispatch(struct kv_replica *r,
         kv_replica_receive_confirm_result(r, peer, message->confirm_result);
         break;
     case KV__PEER_MESSAGE__BODY_READ_INDEX:
+        peer->reads_until_ms = r->last_now_ms + KV_PEER_READS_MS;
         kv_replica_receive_read_index(r, peer, message->read_index);
         break;
     case KV__PEER_MESSAGE__BODY_READ_INDEX_RESULT:
@@ -463,15 +490,9 @@ void kv_replica_on_connected(void *arg, uint64_t peer_id)
 
 void kv_replica_hasten_election(struct kv_replica *r)
 {
-    raft_time now = kv_replica_now_ms(r);
-    raft_time wait = KV_EARLY_ELECTION_MIN_MS +
-                     r->env.clock.ops->random(r->env.clock.clock) % KV_EARLY_ELECTION_SPREAD_MS;
-    raft_time randomized = r->raft.follower_state.randomized_election_timeout;
+    const uint64_t random = r->env.clock.ops->random(r->env.clock.clock);
 
-    KV_ASSERT(raft_state(&r->raft) == RAFT_FOLLOWER);
-    if (now + wait < raft_timeout(&r->raft) && now + wait > randomized) {
-        r->raft.election_timer_start = now + wait - randomized;
-    }
+    begin_election_within(r, KV_EARLY_ELECTION_MIN_MS + random % KV_EARLY_ELECTION_SPREAD_MS);
 }
 
 /* The leader's process is probably gone: forget it, so that we neither wait out the whole election

@@ -239,6 +239,7 @@ static void update_state(struct kv_replica *r)
         r->term_start = raft_last_index(&r->raft);
         for (size_t i = 0; i < r->n_peers; i++) {
             r->peers[i].told_commit = 0;
+            r->peers[i].is_spare = false;
             r->peers[i].room = KV_ROOM_ENOUGH; /* a report of an earlier term is outdated */
         }
     }
@@ -267,6 +268,17 @@ static void note_change(struct kv_replica *r)
     }
 }
 
+/* The leader and the peers that are not spare always form a quorum. */
+static void note_spare_peers(struct kv_replica *r)
+{
+    for (size_t i = 0; i < r->n_peers; i++) {
+        raft_index match;
+
+        r->peers[i].is_spare = raft_match_index(&r->raft, r->peers[i].id, &match) == 0 &&
+                               match < raft_commit_index(&r->raft);
+    }
+}
+
 static void carry_out(struct kv_replica *r, const struct raft_update *update)
 {
     if (update->flags & (RAFT_UPDATE_CURRENT_TERM | RAFT_UPDATE_VOTED_FOR)) {
@@ -283,6 +295,9 @@ static void carry_out(struct kv_replica *r, const struct raft_update *update)
     if (update->flags & RAFT_UPDATE_STATE) {
         update_state(r);
         r->changed = true;
+    }
+    if ((update->flags & RAFT_UPDATE_COMMIT_INDEX) && kv_replica_is_leader(r)) {
+        note_spare_peers(r);
     }
     if (update->flags & RAFT_UPDATE_MESSAGES) {
         for (unsigned i = 0; i < update->messages.n; i++) {

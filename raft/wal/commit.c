@@ -302,3 +302,8 @@ uint64_t kv_wal_deadline_ms(const struct kv_wal *wal)
 {
     return wal->deadline_ms;
 }
+
+bool kv_wal_overlaps(const struct kv_wal *wal)
+{
+    return wal->overlap.gap_ns > 0;
+}

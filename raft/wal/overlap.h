@@ -1,4 +1,4 @@
-/* Decides whether and when a batch of the log may start beside earlier ones (docs/adr/0029). Pure:
+/* Decides whether and when a batch of the log may start beside earlier ones (docs/adr/0059). Pure:
  * it takes the times of direct writes, and knows neither the log nor a clock.
  *
  * | state       | when                                     | a batch starts                   |

@@ -120,6 +120,8 @@ void kv_wal_tick(struct kv_wal *wal, uint64_t now_ms);
 /* Entries up to and including index may be recycled, whole segments only. */
 void kv_wal_release(struct kv_wal *wal, uint64_t index);
 
+/* Tells whether the disk is so slow that syncs overlap. */
+bool kv_wal_overlaps(const struct kv_wal *wal);
 bool kv_wal_is_full(const struct kv_wal *wal);
 /* It stands still: there is no room for the next segment. */
 bool kv_wal_is_out_of_room(const struct kv_wal *wal);
