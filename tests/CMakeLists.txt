@@ -271,5 +271,9 @@ add_executable(sockets_bench bench/programs/sockets_bench.c)
 target_link_libraries(sockets_bench PRIVATE kvcommon Threads::Threads)
 add_executable(steady_load bench/programs/steady_load.c)
 target_link_libraries(steady_load PRIVATE kv PkgConfig::UV)
+foreach(program floor_server delay_relay) # for tests/lint; bench/cloud compiles them itself
+    add_library(${program} OBJECT EXCLUDE_FROM_ALL bench/programs/${program}.c)
+    target_link_libraries(${program} PRIVATE kv_flags)
+endforeach()
 add_library(stepped_clock OBJECT EXCLUDE_FROM_ALL bench/programs/stepped_clock.c) # for tests/lint
 target_link_libraries(stepped_clock PRIVATE kv_flags)
