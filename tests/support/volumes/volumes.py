@@ -1,12 +1,14 @@
 #!/usr/bin/python3
-"""Slow volumes: ext4 on a loop device that has a set latency, and that can hang. They slow any
-program, also one with direct I/O. They need root and /dev/fuse.
+"""Slow volumes: a file system on a loop device that has a set latency, and that can hang or lose
+its power. They slow any program, also one with direct I/O. They need root and /dev/fuse.
 
 As a program, this runs COMMAND with TMPDIR on one such volume. Tests and benchmarks put their data
 directories there."""
 
 import argparse
 import contextlib
+import errno
+import fcntl
 import functools
 import os
 import pathlib
@@ -20,6 +22,15 @@ SOURCE = pathlib.Path(__file__).with_name("slow_file.c")
 GIB = 1 << 30
 # The time that slow_file may take to mount, and to write the last blocks at its end.
 PATIENCE_S = 60
+# The ioctl that empties the page cache of a block device.
+BLKFLSBUF = 0x1261
+MKFS_OPTIONS = {
+    # With lazy initialization the kernel would write beside the test. The checksum of the
+    # superblock covers two sectors, so a power cut between them would need e2fsck.
+    "ext4": ["-E", "lazy_itable_init=0,lazy_journal_init=0", "-O", "^metadata_csum"],
+    "xfs": [],
+    "btrfs": [],
+}
 
 
 def run(*words):
@@ -48,10 +59,12 @@ def compiled():
 class Volume:
     """A volume that is mounted at `path` within a `with` block."""
 
-    def __init__(self, path, latency_ms=0, bytes_per_s=0, size_bytes=4 * GIB):
+    def __init__(self, path, latency_ms=0, bytes_per_s=0, size_bytes=4 * GIB, file_system="ext4"):
         self.path = pathlib.Path(path)
         self.size_bytes = size_bytes
-        self.settings = {"latency_ms": latency_ms, "bytes_per_s": bytes_per_s, "hangs": False}
+        self.file_system = file_system
+        self.settings = {"latency_ms": latency_ms, "bytes_per_s": bytes_per_s, "hangs": False,
+                         "cut_seed": 0}
         self.lock = threading.Lock()
 
     def __enter__(self):
@@ -62,18 +75,17 @@ class Volume:
             with open(image, "wb") as file:
                 file.truncate(self.size_bytes)
             undo.callback(image.unlink)
-            # Otherwise the kernel would initialize the file system beside the test.
-            run("mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", image)
+            run(f"mkfs.{self.file_system}", "-q", *MKFS_OPTIONS[self.file_system], image)
             self.process = subprocess.Popen(
                 [f"{compiled().name}/slow_file", image, fuse, self.path], text=True,
                 stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True)
             undo.callback(self.process.communicate, timeout=PATIENCE_S)
-            self.exchange(0, 0, False)  # answered when the file system is mounted
-            loop = run("losetup", "--find", "--show", "--direct-io=on", fuse / "device")
+            self.exchange(0, 0, False, 0)  # answered when the file system is mounted
+            self.loop = run("losetup", "--find", "--show", "--direct-io=on", fuse / "device")
             try:
-                run("mount", loop, self.path)
+                self.mount()
             finally:
-                run("losetup", "--detach", loop)  # takes effect after the unmount
+                run("losetup", "--detach", self.loop)  # takes effect after the unmount
             self.set()
             self.undo = undo.pop_all()
         return self
@@ -81,10 +93,13 @@ class Volume:
     def __exit__(self, *_):
         self.undo.close()
 
-    def exchange(self, latency_ms, bytes_per_s, hangs):
-        print(round(latency_ms * 1000), int(bytes_per_s), int(hangs), file=self.process.stdin,
-              flush=True)
-        writes, written_bytes = map(int, self.process.stdout.readline().split())
+    def mount(self):
+        run("mount", "-t", self.file_system, self.loop, self.path)
+
+    def exchange(self, latency_ms, bytes_per_s, hangs, cut_seed):
+        print(round(latency_ms * 1000), int(bytes_per_s), int(hangs), cut_seed,
+              file=self.process.stdin, flush=True)
+        writes, written_bytes, self.writing = map(int, self.process.stdout.readline().split())
         return writes, written_bytes
 
     def set(self, **settings):
@@ -102,6 +117,48 @@ class Volume:
             yield time.monotonic()
         finally:
             self.set(hangs=False)
+
+    def writes_in_progress(self):
+        self.set()
+        return self.writing
+
+    @contextlib.contextmanager
+    def frozen(self):
+        """The file system begins no write within the block, as during a snapshot of a volume."""
+        assert self.path.is_mount()
+        run("fsfreeze", "--freeze", self.path)
+        try:
+            yield
+        finally:
+            run("fsfreeze", "--unfreeze", self.path)
+
+    def cut_power(self, seed):
+        """Each write in progress keeps the sectors that the seed (above 0) chooses. These and all
+        later writes fail. Returns the number of writes that were in progress."""
+        self.set(cut_seed=seed, hangs=False, latency_ms=0)
+        return self.writing
+
+    def restore_power(self):
+        """Mounts what a cut has left, with an empty page cache and no latency. No file of the
+        volume may be open."""
+        with open(self.loop, "rb") as device:  # keeps the loop device
+            run("umount", self.path)
+            wait_unused(self.loop)
+            fcntl.ioctl(device, BLKFLSBUF)
+            self.set(cut_seed=0)
+            self.mount()
+
+
+def wait_unused(device):
+    """A file system outlives its unmount while another mount namespace has a copy of the mount."""
+    end = time.monotonic() + PATIENCE_S
+    while True:
+        try:
+            return os.close(os.open(device, os.O_RDONLY | os.O_EXCL))
+        except OSError as error:
+            if error.errno != errno.EBUSY or time.monotonic() > end:
+                raise
+        time.sleep(0.01)
 
 
 def main():
