@@ -4,10 +4,11 @@
 # A plain tests/run leaves these out. Each takes about ten CPU seconds or more.
 set_property(TEST
     fault/cluster_restart fault/full_disk fault/leader_leases fault/leases fault/libkv_failover fault/libkv_follow
-    fault/libkv_secured fault/stalled_disks
+    fault/file_systems fault/libkv_secured fault/power_cuts fault/stalled_disks
     fault/stream_readers fault/topic_streams fault/turns fault/watchers integration/alerts
     integration/all_or_nothing integration/answers integration/answers_in_pieces
     integration/backup_folder integration/backup_follow integration/bad_input integration/blocked_log integration/configure
+    integration/bench_cloud
     integration/console integration/crash_loop integration/dynamodb_cluster integration/dynamodb_expressions
     integration/dynamodb_http integration/dynamodb_partiql integration/dynamodb_storage integration/dynamodb_users
     integration/etcd_watch integration/hard_moves integration/http_port integration/inspect integration/keeper_expiry
