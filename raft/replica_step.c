@@ -225,6 +225,7 @@ static void leave_leadership(struct kv_replica *r)
     for (size_t i = 0; i < r->n_peers; i++) {
         kv_outbox_pump(&r->peers[i].outbox); /* drops AppendEntries of the former term */
         r->peers[i].appended_ms = 0; /* the first heartbeat of a later term is never left out */
+        r->peers[i].is_spare = false;
     }
 }
 
@@ -239,7 +240,6 @@ static void update_state(struct kv_replica *r)
         r->term_start = raft_last_index(&r->raft);
         for (size_t i = 0; i < r->n_peers; i++) {
             r->peers[i].told_commit = 0;
-            r->peers[i].is_spare = false;
             r->peers[i].room = KV_ROOM_ENOUGH; /* a report of an earlier term is outdated */
         }
     }
