@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from durable_writes import DurableWrites, overlapped_syncs, segments, wait_for_overlap, write_modes
-from kvcluster import KVD, MIB, ROOT, Cluster, Node, kv, wait_until
+from kvcluster import KVD, MIB, ROOT, Cluster, Node, kv, wait_for_count, wait_until
 from slow_cluster import SlowCluster, new_volume
 from volumes import run
 
@@ -125,3 +125,13 @@ def test_a_frozen_file_system_does_not_stop_the_node(tmp_path, r):
             node.kill()
         cluster.heal()
         writes.check(node)
+
+
+def test_padding_counts_toward_the_next_snapshot(tmp_path, r):
+    """Each overlapped sync begins a block of 4 KiB, however small its writes are."""
+    with SlowCluster(tmp_path, nodes=1, options=["--snapshot-log-size=1MiB"],
+                     latency_ms=LATENCY_MS) as cluster:
+        node, writes = cluster.nodes[1], DurableWrites(r)
+        with writes.load(node, sizes=[1]):
+            wait_for_count(lambda: overlapped_syncs(node), 300, "syncs of the log overlap")
+        wait_until(lambda: "snapshot_taken" in node.log.read_text(), "a snapshot is taken")
