@@ -368,6 +368,7 @@ void kv_server_on_reply_packed(void *arg, struct kv_op *op, struct kv_slice repl
 
     /* The leader's, which may be ahead of this node. */
     note_revision(arg, revision);
+    op->listener->leaders_revision = revision;
     if (is_too_much(request, reply.size)) {
         answer_too_much(request, 0);
         return;

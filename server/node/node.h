@@ -55,6 +55,9 @@ struct kv_listener {
     uint64_t awaited_after; /* the number of the entry that counts it; 0: none */
     unsigned n_returns;     /* writes in a row that came soon after the answer before */
 
+    uint8_t n_noop_misses;    /* for kv_machine_looks_like_noop() */
+    int64_t leaders_revision; /* by the submitter: of its last packed reply */
+
     unsigned n_held;        /* its writes that wait for a takeover, ... */
     uint64_t held_until_ms; /* ... all up to this time */
     /* By the submitter: names a client that cannot route, for the trial; NULL: any other. */
@@ -122,6 +125,7 @@ struct kv_op {
     bool is_one_of_many; /* part of a long pipeline: it may not use the queue's reserve */
     bool is_home_only;   /* as in struct kv_api */
     bool is_brief_watch; /* likewise */
+    bool needs_log;      /* of a write that no write of another connection may pass (node_noop.c) */
     /* For clients of redis (push.h). */
     uint8_t listens;   /* of a Subscribe: enum kv_listening */
     bool may_skip_log; /* of a transient Publish: its client needs no revision */

@@ -229,13 +229,17 @@ receive_replies(struct kv_node *node, const Kv__ForwardReply *replies, struct kv
         /* It may have been given up meanwhile. */
         if (op && op->index == replies->ids[i]) {
             const struct kv_slice packed = {bulk.data, replies->sizes[i]};
+            const unsigned code = kv_reply_packed_code(packed);
+            const enum kv_retry retry = kv_status_retry(-(int)code);
 
-            if (op->cls == KV_COMMAND_NODE &&
-                kv_reply_packed_code(packed) == KV__CODE__NOT_LEADER) {
+            if (op->cls == KV_COMMAND_WRITE && (retry == KV_RETRY_OK || retry == KV_RETRY_NEVER)) {
+                node->logged_forward = kv_max_u64(node->logged_forward, op->index + 1);
+            }
+            if (op->cls == KV_COMMAND_NODE && code == KV__CODE__NOT_LEADER) {
                 /* The leader has handed over, as it does before its own removal. */
                 kv_node_forget_places(node, op);
                 kv_node_change_members(node, op);
-            } else if (!kv_node_waits_for_leader(node, op, kv_reply_packed_code(packed))) {
+            } else if (!kv_node_waits_for_leader(node, op, code)) {
                 (op->is_sent_again ? finish_again : kv_node_finish_packed)(node, op, packed);
             }
         }

@@ -239,6 +239,9 @@ struct kv_node {
     size_t n_proposals;
     struct kv_flow flow;
     uint64_t released_index; /* the highest entry that an op has left, applied or not */
+    /* Ids of forwarded writes, plus 1: the highest that an op has left, and the highest that the
+     * leader's log has answered. */
+    uint64_t released_forward, logged_forward;
     struct kv_applying applying;
     struct kv_apply_mark *mark; /* NULL: none */
     struct kv_apply_slice slice;

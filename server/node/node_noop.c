@@ -1,5 +1,5 @@
-/* The leader answers a write that changes nothing as a linearizable read (docs/adr/0045). The op
- * keeps its class, and waits in the lists of reads.
+/* A node answers a write that changes nothing as a linearizable read (docs/adr/0045). The op keeps
+ * its class, and waits in the lists of reads.
  *
  * The writes of a connection keep their order, because they never use both paths at once. A no-op
  * after a pending logged write is logged. A logged write takes pending no-ops along, before it. */
@@ -8,27 +8,45 @@
 #include "server/machine/commands/noop.h"
 #include "server/node/node_internal.h"
 
-/* A follower's state lags, so its guess would cost many pops a round trip. The log's path has the
- * refusals for full disks, and holds writes back until a new cluster has its first user. */
-static bool is_noop_here(const struct kv_node *node, const struct kv_op *op)
+/* A larger request would take long to validate a second time, or to compile. */
+enum { NOOP_BYTES_MAX = 128 * KV_KIB };
+
+/* The log's path has the refusals for full disks, and holds writes back until a new cluster has its
+ * first user. A node that lags forwards a write sooner than it answers a read. */
+static bool may_answer_here(const struct kv_node *node)
 {
     const struct kv_replica_status *status = &node->replica_status;
 
-    return status->role == KV_ROLE_LEADER && status->has_room && status->can_write &&
-           !kv_node_is_paused(node) && kv_machine_is_noop(node->machine, op->request) &&
-           kv_machine_has_version(node->machine);
+    return status->room >= KV_ROOM_ENOUGH &&
+           (status->role != KV_ROLE_LEADER || (status->has_room && status->can_write)) &&
+           kv_node_is_serving(node) && kv_machine_has_version(node->machine) &&
+           !node->shards.is_founding && !kv_node_doubts_shard(node);
 }
 
 /* A write that has ended at its deadline can still be applied, and its client may now undo it. */
 static bool follows_logged_write(const struct kv_node *node, const struct kv_listener *listener)
 {
     return (listener->n_writes > 0 && kv_dlist_is_empty(&listener->noops)) ||
-           node->released_index > node->replica_status.applied_index;
+           node->released_index > node->replica_status.applied_index ||
+           (node->released_forward > node->logged_forward &&
+            node->replica_status.role != KV_ROLE_LEADER);
+}
+
+/* A client's stamp may be that of a retry. With `repeats`, only this node sends the write again.
+ * A follower that lacks the connection's last write would take its next lock for a no-op. */
+static bool looks_like_noop(struct kv_node *node, const struct kv_op *op)
+{
+    return !follows_logged_write(node, op->listener) && !op->needs_log &&
+           (!op->request->session || op->repeats) && op->bytes.size <= NOOP_BYTES_MAX &&
+           !kv_node_is_paused(node) &&
+           kv_machine_looks_like_noop(node->machine, op->request, &op->listener->n_noop_misses) &&
+           op->listener->leaders_revision <= kv_machine_revision(node->machine) &&
+           may_answer_here(node);
 }
 
 KV_INLINE void kv_node_route_write(struct kv_node *node, struct kv_op *op)
 {
-    if (op->listener && !follows_logged_write(node, op->listener) && is_noop_here(node, op)) {
+    if (op->listener && looks_like_noop(node, op)) {
         op->is_noop = true;
         kv_dlist_append(&op->listener->noops, &op->in_listener);
         kv_node_move(node, op, KV_OP_READ);
@@ -71,15 +89,22 @@ struct kv_op *kv_node_serve_noop(struct kv_node *node, struct kv_op *op)
 {
     struct kv_op *next = op->next;
     void *target[2] = {node, op};
+    bool is_answered = false;
 
     /* Reads can pass each other, and an earlier no-op may yet find its key. */
-    if (op->listener->noops.first != &op->in_listener || !is_noop_here(node, op)) {
+    if (op->listener->noops.first == &op->in_listener && may_answer_here(node)) {
+        kv_node_begin_command(node, op->request, op->bytes.size);
+        is_answered =
+            kv_machine_answer_noop(node->machine, op->request, op->time_ms, on_reply, target);
+        kv_node_end_command(node);
+    }
+    if (!is_answered) {
         return kv_node_log_noops(node, op);
     }
     KV_REACHED("noop-answered");
+    if (node->replica_status.role != KV_ROLE_LEADER) {
+        KV_REACHED("noop-of-follower");
+    }
     node->reads_served++;
-    kv_node_begin_command(node, op->request, op->bytes.size);
-    kv_machine_answer_noop(node->machine, op->request, on_reply, target);
-    kv_node_end_command(node);
     return next;
 }

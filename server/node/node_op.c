@@ -183,6 +183,9 @@ KV_INLINE void kv_node_release(struct kv_node *node, struct kv_op *op)
     if (op->state == KV_OP_PROPOSED && op->index > node->released_index) {
         node->released_index = op->index;
     }
+    if (op->state == KV_OP_FORWARDED && op->index >= node->released_forward) {
+        node->released_forward = op->index + 1;
+    }
     kv_node_forget_places(node, op);
     if (op->state == KV_OP_WAITING) {
         kv_node_wait_left(node, op->request->session);
@@ -652,6 +655,8 @@ void kv_node_fail_all_stalled(struct kv_node *node)
                 /* As without a leader. */
                 op->index = 0;
                 kv_node_move(node, op, KV_OP_INDEXED);
+            } else if (op->is_noop) {
+                next = kv_node_log_noops(node, op);
             } else {
                 kv_node_fail_stalled(node, op);
             }

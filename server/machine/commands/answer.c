@@ -7,6 +7,7 @@
 #include "proto/bytes.h"
 #include "server/machine/commands/cluster/work.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/commands/noop.h"
 #include "server/machine/commands/notices.h"
 #include "server/machine/commands/shards/slots.h"
 #include "server/machine/script/engine.h"
@@ -497,6 +498,9 @@ static int run(struct kv_machine *machine,
     if (status != 0) {
         return status;
     }
+    if (machine->dry != KV_DRY_OFF && !kv_noop_admits(machine, request)) {
+        return KV_TOO_LARGE;
+    }
     kv_cover_begin(&machine->store.cover, request);
     status = cls == KV_COMMAND_WRITE ? run_write(machine, command, request, answer)
                                      : run_bounded(machine, command, request, answer);
@@ -537,6 +541,7 @@ bool kv_machine_answer(struct kv_machine *machine,
                        kv_machine_reply_fn fn,
                        void *arg)
 {
+    const bool is_dry = machine->dry == KV_DRY_ON;
     struct kv_answer answer;
     int status;
 
@@ -554,8 +559,10 @@ bool kv_machine_answer(struct kv_machine *machine,
     machine->is_in_command = machine->store.counts_lookups = false;
     machine->store.cache.read_scope = (struct kv_cache_scope){0};
     machine->store.writer = KV_WRITER_NONE;
-    if (machine->caller.has_work_rate) {
-        kv_work_report(machine, 1 + kv_work_effort(machine), cls == KV_COMMAND_WRITE);
+    /* A client sends a write again after these, so they must follow its earlier writes. */
+    machine->store.gave_up |= is_dry && (status == KV_MOVED || status == KV_BUSY);
+    if (machine->caller.has_work_rate && !(is_dry && machine->store.gave_up)) {
+        kv_work_report(machine, 1 + kv_work_effort(machine), cls == KV_COMMAND_WRITE && !is_dry);
     }
     /* The read worker may have more memory for it. */
     machine->store.gave_up |= machine->store.is_trial && machine->store.held.was_exceeded;

@@ -30,8 +30,7 @@ static unsigned database_of(ProtobufCBinaryData key)
     return kv_keyspace_split(&name);
 }
 
-/* Whether the deletion is that of FLUSHALL or FLUSHDB. */
-static bool is_flush(const Kv__Delete *command, const Kv__DeleteResult *result)
+bool kv_notices_is_flush(const Kv__Delete *command, bool is_in_progress)
 {
     const Kv__KeyRange *range = command->n_ranges > 0 ? command->ranges[0] : NULL;
 
@@ -39,7 +38,7 @@ static bool is_flush(const Kv__Delete *command, const Kv__DeleteResult *result)
         return false;
     }
     /* Nothing else reports the keys of a gradual deletion. */
-    if (result->in_progress) {
+    if (is_in_progress) {
         return true;
     }
     if (range->special == KV__KEY_RANGE__SPECIAL__PREFIX) {
@@ -389,7 +388,7 @@ void kv_notices_name(struct kv_machine *machine, const Kv__Request *request, con
         name_new_consumers(machine);
     } else if (request->command_case == KV__REQUEST__COMMAND_DATABASE_SWAP ||
                (request->command_case == KV__REQUEST__COMMAND_DELETE &&
-                is_flush(request->delete_, reply->delete_))) {
+                kv_notices_is_flush(request->delete_, reply->delete_->in_progress))) {
         machine->store.notices.named_until = kv_history_end_sequence(&machine->store.history);
         kv_changes_add_notice(machine, NULL, 0, NULL);
     } else {

@@ -12,6 +12,8 @@ struct kv_machine;
 void kv_notices_name(struct kv_machine *machine,
                      const Kv__Request *request,
                      const Kv__Reply *reply);
+/* Tells whether the deletion is that of FLUSHALL or FLUSHDB. is_in_progress: as in its result. */
+bool kv_notices_is_flush(const Kv__Delete *command, bool is_in_progress);
 /* Returns whether a user may be notified of a key. The mode AUTH_TRIAL reports no refusal for it.
  */
 bool kv_machine_may_read(struct kv_machine *machine, uint64_t identity, struct kv_slice key);

@@ -10,6 +10,7 @@
 #include "proto/frame.h"
 #include "proto/gates.h"
 #include "proto/pack.h"
+#include "server/machine/commands/noop.h"
 #include "server/machine/commands/shards/slots.h"
 #include "server/machine/state/evict_streams.h"
 
@@ -646,17 +647,32 @@ static int apply_flags(struct kv_machine *machine,
     return 0;
 }
 
-static void keep_for_later(struct kv_machine *machine,
-                           const struct kv_script_run *run,
-                           const struct kv_script_outcome *outcome)
+static bool is_new_text(const struct kv_machine *machine, const struct kv_script_run *run)
 {
-    if (run->command->source_case == KV__SCRIPT__SOURCE_TEXT &&
-        !kv_script_find(machine, KV_SCRIPTS_SCRIPT, kv_slice_str(run->image->sha1))) {
+    return run->command->source_case == KV__SCRIPT__SOURCE_TEXT &&
+           !kv_script_find(machine, KV_SCRIPTS_SCRIPT, kv_slice_str(run->image->sha1));
+}
+
+/* Stores what a script that may write leaves behind. status: of its run. Returns that status, or
+ * KV_TOO_LARGE if a dry run gives up. */
+static int keep_for_later(struct kv_machine *machine,
+                          const struct kv_script_run *run,
+                          const struct kv_script_outcome *outcome,
+                          int status)
+{
+    const bool is_new = status == 0 && is_new_text(machine, run);
+    const size_t n_cursors = status == 0 ? outcome->n_cursors : 0;
+
+    if (!kv_noop_end_script(machine, run->command, is_new || n_cursors > 0 || outcome->varies)) {
+        return KV_TOO_LARGE;
+    }
+    if (is_new) {
         keep_if_room(machine, kv_script_item_of(run->image));
     }
-    for (size_t i = 0; i < outcome->n_cursors; i++) {
+    for (size_t i = 0; i < n_cursors; i++) {
         keep_if_room(machine, outcome->cursors[i]);
     }
+    return status;
 }
 
 static int perform(struct kv_machine *machine,
@@ -685,8 +701,8 @@ int kv_run_script(struct kv_machine *machine, const Kv__Request *request, struct
     static const struct kv_script_ops ops = {count_work, count_steps, execute, refused};
     const bool is_read = request->command_case == KV__REQUEST__COMMAND_SCRIPT_READ;
     const struct kv_caller *caller = &machine->caller;
-    const bool is_replayed =
-        !machine->reading && machine->applied_index <= machine->unobserved_index;
+    const bool is_replayed = !machine->reading && machine->dry != KV_DRY_ON &&
+                             machine->applied_index <= machine->unobserved_index;
     struct script script = {.machine = machine,
                             .answer = answer,
                             .data_bytes = kv_machine_live_bytes(machine),
@@ -716,14 +732,16 @@ int kv_run_script(struct kv_machine *machine, const Kv__Request *request, struct
     int status = find_text(machine, run.command, &text, &function, &answer->refusal.error);
 
     run.function = function.name;
+    outcome.varies = false;
+    if (!is_read) {
+        kv_noop_begin_script(machine);
+    }
     status = status ? status : kv_compile(machine, &text, answer, &run.image);
     status = status ? status : apply_flags(machine, &run, function.flags, &answer->refusal.error);
     status = status ? status : perform(machine, &run, answer, &outcome);
+    status = is_read ? status : keep_for_later(machine, &run, &outcome, status);
     if (status != 0) {
         return status;
-    }
-    if (!is_read) {
-        keep_for_later(machine, &run, &outcome);
     }
     answer->refusal = script.met;
     if (forbids_writes(&script) && (is_read || kv_machine_has(machine, KV_SINCE_WHOLE_MULTI))) {

@@ -11,6 +11,7 @@
 #include "proto/pack.h"
 #include "proto/unpack.h"
 #include "server/machine/commands/command.h"
+#include "server/machine/commands/noop.h"
 #include "server/machine/commands/notices.h"
 #include "server/machine/commands/script.h"
 #include "server/machine/commands/shards/slots.h"
@@ -319,6 +320,9 @@ static int run_operation(struct kv_machine *machine,
 
     if (is_exhausted(machine)) {
         return kv_machine_work(machine, 0, answer);
+    }
+    if (machine->dry != KV_DRY_OFF && !kv_noop_admits(machine, operation)) {
+        return KV_TOO_LARGE;
     }
     kv_machine_reset_scratch(machine);
     machine->store.counts_lookups =

@@ -36,7 +36,10 @@ static void do_nothing(void *arg)
 
 static uint64_t unix_us(void)
 {
-    return kv_script_running()->run->unix_ms * 1000;
+    const struct kv_script_engine *engine = kv_script_running();
+
+    engine->outcome->varies = true;
+    return engine->run->unix_ms * 1000;
 }
 
 static bool has_right(const struct kv_redis_user *user, const struct kv_need *need)

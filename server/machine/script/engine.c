@@ -402,7 +402,8 @@ int kv_script_run(struct kv_script_engine *engine,
                                      .hold = hold_running,
                                      .arg = engine,
                                      .version = engine->limits.version,
-                                     .seed = run->seed};
+                                     .seed = run->seed,
+                                     .uses_seed = &ret_outcome->varies};
     int status;
 
     kv__script_result__init(&ret_outcome->result);

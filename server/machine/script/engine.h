@@ -102,6 +102,7 @@ struct kv_script_run {
 
 struct kv_script_outcome {
     Kv__ScriptResult result;
+    bool varies; /* set when the script uses unix_ms or the seed, and never cleared */
     /* The newest cursors that the script has got and not continued; their numbers are not set. */
     struct kv_scripts_item cursors[KV_LUA_OPEN_CURSORS_MAX];
     size_t n_cursors;

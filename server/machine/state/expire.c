@@ -282,6 +282,10 @@ void kv_machine_expire_named(struct kv_machine *machine, const Kv__Request *requ
         check_call_of_read(machine, request);
         return;
     }
+    if (machine->dry == KV_DRY_ON) {
+        store->gave_up |= kv_machine_meets_due(machine, request, machine->cluster_time_ms);
+        return;
+    }
     if (!machine->has_backlog || store->backlog.is_too_large || kv_flush_takes(machine, request)) {
         return;
     }

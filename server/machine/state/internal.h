@@ -42,6 +42,13 @@ struct kv_machine_defrag {
     struct kv_buf key; /* where the walk of a tree goes on */
 };
 
+/* Whether operations are tested for a dry run (commands/noop.h). */
+enum kv_dry {
+    KV_DRY_OFF,
+    KV_DRY_ON,
+    KV_DRY_PREDICTS, /* a script of the log runs, and its dry run would have come so far */
+};
+
 struct kv_machine {
     struct kv_store store;
     struct kv_leases leases;
@@ -111,12 +118,14 @@ struct kv_machine {
     uint64_t entry_sequence; /* of the entry's first event */
     uint64_t evictions_left; /* for the running command, or after the entry's commands */
     bool is_in_command;
-    bool reading;               /* outside the log: an answer may differ from other nodes' */
-    uint64_t random_reads;      /* so that each chooses anew */
-    uint64_t trial_elements;    /* that the next read may touch before it gives up; 0: all */
-    uint64_t operation;         /* number of the running operation within its entry, from 0 */
-    size_t reclaim_per_entry;   /* tests lower it */
-    XXH3_state_t *command_hash; /* scratch */
+    enum kv_dry dry;
+    uint8_t script_misses[1024]; /* no state: failed dry runs, by the hash of the script */
+    bool reading;                /* outside the log: an answer may differ from other nodes' */
+    uint64_t random_reads;       /* so that each chooses anew */
+    uint64_t trial_elements;     /* that the next read may touch before it gives up; 0: all */
+    uint64_t operation;          /* number of the running operation within its entry, from 0 */
+    size_t reclaim_per_entry;    /* tests lower it */
+    XXH3_state_t *command_hash;  /* scratch */
     /* No state: what reads have estimated of HyperLogLogs, by the hash of the key. */
     struct kv_hll_memo {
         uint8_t key[79], key_size; /* a longer key has no memo */

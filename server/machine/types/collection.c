@@ -27,6 +27,17 @@ start(struct kv_collection *collection, struct kv_store *store, enum kv_machine_
     collection->long_name_bytes = 0;
 }
 
+static void take_value(struct kv_collection *collection, const struct kv_record *record)
+{
+    if (record->is_large) {
+        collection->is_large = true;
+        collection->large = kv_record_large(record);
+    } else {
+        collection->packed.data = kv_record_value(record).data;
+        collection->packed.size = record->value_size;
+    }
+}
+
 void kv_collection_create(struct kv_store *store,
                           struct kv_slice key,
                           enum kv_machine_type type,
@@ -59,12 +70,8 @@ KV_FLAT int kv_collection_open(struct kv_store *store,
     ret_collection->revision = kv_store_is_now(store, revision) ? 0 : revision;
     ret_collection->record = record;
     ret_collection->life = kv_record_life(record);
-    if (record && record->is_large) {
-        ret_collection->is_large = true;
-        ret_collection->large = kv_record_large(record);
-    } else if (record) {
-        ret_collection->packed.data = kv_record_value(record).data;
-        ret_collection->packed.size = record->value_size;
+    if (record) {
+        take_value(ret_collection, record);
     }
     return 0;
 }
@@ -75,8 +82,7 @@ void kv_collection_view(struct kv_store *store,
 {
     start(ret_collection, store, (enum kv_machine_type)record->type);
     ret_collection->key = kv_record_key(record);
-    ret_collection->is_large = true;
-    ret_collection->large = kv_record_large(record);
+    take_value(ret_collection, record);
 }
 
 uint64_t kv_collection_count(const struct kv_collection *collection)

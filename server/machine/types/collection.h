@@ -50,7 +50,7 @@ void kv_collection_create(struct kv_store *store,
                           struct kv_slice key,
                           enum kv_machine_type type,
                           struct kv_collection *ret_collection);
-/* Opens the live record of a large collection, without a look-up. */
+/* Opens the live record of a collection, without a look-up. */
 void kv_collection_view(struct kv_store *store,
                         const struct kv_record *record,
                         struct kv_collection *ret_collection);

@@ -163,6 +163,7 @@ struct kv_net_call {
     bool is_tls;              /* the driver sets it: the client's URLs begin with https */
     bool has_rates;           /* the driver sets it: a rate limit may delay its commands */
     bool is_urgent;           /* a handler sets it: its commands take their permits as a debt */
+    bool needs_log;           /* likewise: as in struct kv_op, for its writes */
     bool is_paused;           /* a handler sets it: the driver holds messages and half-close back */
     bool pins_view;           /* a handler sets it: later reads share a view (server/node/view.h) */
     bool has_message;

@@ -213,6 +213,7 @@ static int submit_request(struct submission *submission, struct kv_net_request *
     if (request) {
         memset(request, 0, sizeof *request);
         request->id = submission->tag;
+        request->op.needs_log = rpc->call.needs_log;
     }
     if (!request || (is_stream && kv_id_table_add(&rpc->streams, request) != 0)) {
         return lack_memory(&decoded->error);

@@ -2,6 +2,7 @@
 
 #include "common/assert.h"
 #include "common/limits.h"
+#include "common/reached.h"
 #include "server/machine/state/internal.h"
 #include "tests/sim/check/checkers.h"
 
@@ -192,6 +193,11 @@ void history_note_noop(struct history *history, const Kv__Request *request)
     if (try) {
         try->is_noop = !request->session;
         try->identity = request->identity;
+    }
+    if (request->command_case == KV__REQUEST__COMMAND_SCRIPT) {
+        KV_REACHED("noop-script");
+    } else if (request->command_case == KV__REQUEST__COMMAND_TXN) {
+        KV_REACHED("noop-transaction");
     }
 }
 

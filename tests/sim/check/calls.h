@@ -52,7 +52,7 @@ struct history_call {
 struct history_try {
     uint32_t call;     /* its number + 1; 0: none */
     uint64_t identity; /* of a read, as the server stamped it */
-    int64_t time_ms;   /* of a read: the leader's cluster time at its index; 0: none */
+    int64_t time_ms;   /* of a read or no-op: the leader's cluster time at its index; 0: none */
     bool is_noop;      /* a write that was answered as a read */
 };
 struct history_tries {

@@ -9,11 +9,11 @@
 #include "proto/gates.h"
 #include "raft/replica.h"
 #include "server/machine/commands/cluster/stage.h"
-#include "server/machine/commands/noop.h"
 #include "server/machine/reader.h"
 #include "server/machine/state/internal.h"
 #include "tests/sim/check/access.h"
 #include "tests/sim/check/checkers.h"
+#include "tests/sim/check/noops.h"
 #include "tests/sim/check/queues.h"
 #include "tests/sim/check/ranges.h"
 #include "tests/sim/check/truth.h"
@@ -431,7 +431,7 @@ run_decoded(struct oracle *oracle, const Kv__Request *logged, const Kv__Request 
         expected.is_stamped = request->session != NULL;
         expected.revision = kv_machine_revision(oracle->machine);
         access_write(access, request, call);
-        if (!kv_machine_execute(oracle->machine, logged, on_write, &expected)) {
+        if (!noops_execute(oracle->checkers, oracle->machine, logged, on_write, &expected)) {
             access_written(access, NULL);
             note_wait(oracle, request, call);
             /* A read of a group has seen its consumer before it waits. */
@@ -614,6 +614,7 @@ static bool is_explained(struct oracle *oracle, struct history_call *call)
     Kv__Request *request = kv__request__unpack(NULL, call->request.size, call->request.data);
     struct expected expected = {
         .oracle = oracle, .request = request, .id = call->reply_id, .call = call};
+    const int64_t time_ms = history_time_ms(oracle->history, call->reply_id);
     bool result;
 
     KV_ASSERT(request);
@@ -625,13 +626,9 @@ static bool is_explained(struct oracle *oracle, struct history_call *call)
     } else if (call->status == KV_UNSUPPORTED) {
         result = is_gated(oracle, call);
     } else if (call->cls == KV_COMMAND_WRITE) {
-        if (kv_machine_is_noop(oracle->machine, request)) {
-            kv_machine_answer_noop(oracle->machine, request, on_read, &expected);
-        }
-        result = expected.is_same;
+        result = kv_machine_answer_noop(oracle->machine, request, time_ms, on_read, &expected) &&
+                 expected.is_same;
     } else {
-        const int64_t time_ms = history_time_ms(oracle->history, call->reply_id);
-
         kv_machine_set_read_time(oracle->machine, time_ms);
         read_whole(oracle->machine, request, &expected);
         kv_machine_set_read_time(oracle->machine, 0);

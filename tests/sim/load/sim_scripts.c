@@ -137,7 +137,7 @@ static void add_body(struct writer *writer, bool is_write)
     }
     add(writer,
         "%sreturn {x, tostring(x / 3)}\n",
-        is_write ? "redis.pcall('SET', key('t'), x) " : "");
+        is_write ? "if n % 4 > 0 then redis.pcall('SET', key('t'), x) end " : "");
 }
 
 /* One of a few texts, which many requests load, name and run. */
@@ -230,8 +230,11 @@ void sim_scripts_draft(struct sim *sim, struct kv_arena *arena, Kv__Request *req
     case KV__REQUEST__COMMAND_SCRIPT:
     case KV__REQUEST__COMMAND_SCRIPT_READ:
         kv__script__init(request->script);
-        draft_run(
-            &writer, arena, request->command_case == KV__REQUEST__COMMAND_SCRIPT, request->script);
+        /* A Script that only reads is a no-op. */
+        draft_run(&writer,
+                  arena,
+                  request->command_case == KV__REQUEST__COMMAND_SCRIPT && pick(&writer, 4) > 0,
+                  request->script);
         break;
     case KV__REQUEST__COMMAND_SCRIPT_LOAD:
         request->script_load->text = script_text(&writer, pick(&writer, 2) == 0, true);

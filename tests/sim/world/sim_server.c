@@ -51,7 +51,7 @@ static struct sim_op *op_new(struct sim *sim, struct sim_conn *conn)
 
 static void op_free(struct sim *sim, struct sim_op *op)
 {
-    if (op->op.cls == KV_COMMAND_READ && op->op.time_ms != 0) {
+    if ((op->op.cls == KV_COMMAND_READ || op->op.is_noop) && op->op.time_ms != 0) {
         history_note_time(&sim->history, op->op.request->id, op->op.time_ms);
     }
     if (op->op.is_noop) {

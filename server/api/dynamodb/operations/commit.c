@@ -530,6 +530,8 @@ static bool prepare(struct kv_dynamo_write *write, bool is_blind)
         return kv_dynamo_ok(&task->work);
     }
     task->call->is_urgent = task->call->has_rates;
+    /* A prediction is not in the state yet, so its Txn would look like a no-op. */
+    task->call->needs_log = true;
     kv_dynamo_take_turn(task, heat.hash, may_follow);
     write->queued = hottest;
     hottest->is_claimed = task->turn.is_in_round;
@@ -577,7 +579,7 @@ bool kv_dynamo_commit(struct kv_dynamo_write *write)
         kv_dynamo_txn_post(&write->claim.release);
     }
     kv_dynamo_end_turn(write->task, outcome_of(write));
-    write->task->call->is_urgent = false;
+    write->task->call->is_urgent = write->task->call->needs_log = false;
     write->task->n_losses = is_done ? 0 : write->task->n_losses + write->has_lost;
     return is_done;
 }

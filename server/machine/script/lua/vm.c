@@ -136,6 +136,9 @@ uint32_t kv_lua_version(void)
 
 uint64_t kv_lua_seed(void)
 {
+    if (running->task->uses_seed) {
+        *running->task->uses_seed = true;
+    }
     return running->task->seed;
 }
 

@@ -24,6 +24,7 @@ struct kv_lua_task {
     void *arg;
     uint32_t version; /* of the machine */
     uint64_t seed;
+    bool *uses_seed; /* is set when the task reads the seed; may be NULL */
 };
 
 enum kv_lua_end {

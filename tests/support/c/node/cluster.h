@@ -116,8 +116,8 @@ struct cluster_request *cluster_ask_progress(struct cluster *cluster, unsigned n
 /* The next requests come by the connection of this one, which is freed last; NULL: each by its own.
  */
 void cluster_use_connection(struct cluster *cluster, struct cluster_request *request);
-/* The next request gets `listens`, `may_skip_log` and `tracking` of this op. A push becomes an item
- * whose message is "begun", "NAME=PAYLOAD", "invalid NAME" or "invalid". */
+/* The next request gets `listens`, `may_skip_log`, `repeats` and `tracking` of this op. A push
+ * becomes an item whose message is "begun", "NAME=PAYLOAD", "invalid NAME" or "invalid". */
 void cluster_prepare_op(struct cluster *cluster, const struct kv_op *like);
 /* No turn of the node follows the next request: a write shares its entry with the one after it. */
 void cluster_skip_turn(struct cluster *cluster);

@@ -211,6 +211,7 @@ submit(struct cluster *cluster, unsigned id, struct kv_slice bytes, bool is_prog
     request->op.listens = cluster->like.listens;
     request->op.may_skip_log = cluster->like.may_skip_log;
     request->op.tracking = cluster->like.tracking;
+    request->op.repeats = cluster->like.repeats;
     cluster->like = (struct kv_op){0};
     request->op.follows_leader = cluster->options.follows_leader;
     request->op.gate = gate_of(bytes);

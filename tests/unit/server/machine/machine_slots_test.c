@@ -150,7 +150,7 @@ static void a_refusal_names_the_slot_and_the_shard(void **state)
     Kv__Request *noop = request_of("delete { keys: 'b' }");
 
     serve_a_and_c(rig);
-    assert_false(kv_machine_is_noop(rig->rig.machine, noop));
+    assert_false(kv_machine_answer_noop(rig->rig.machine, noop, 1, NULL, NULL));
     assert_int_equal(send_as(rig, ADMIN, noop), KV__CODE__MOVED);
     assert_says(rig, "slot 3300 is not served here: ask shard 2");
     assert_int_equal(hint_owner(rig, 1), KV__CODE__OK);
