@@ -92,7 +92,7 @@ class Worker(threading.Thread):
 
 
 class MixedWorker(Worker):
-    """All kinds of commands on keys that several workers share."""
+    """All kinds of commands on keys that several workers share. Many of the writes are no-ops."""
 
     def act(self):
         rng = self.random
@@ -104,10 +104,13 @@ class MixedWorker(Worker):
             dict(put=kv.Put(key=key, value=value, return_previous=True)),
             dict(put=kv.Put(key=key, value=value, if_absent=True)),
             dict(put=kv.Put(key=key, value=value, if_mod_revision=rng.randrange(1, 1000))),
+            dict(put=kv.Put(key=key, value=value, if_present=True)),
+            dict(put=kv.Put(key=key, value=value, if_value=b"never")),
             dict(append=kv.Append(key=key, value=value)),
             dict(getset=kv.GetSet(key=key, value=value)),
             dict(getdel=kv.GetDel(key=key)),
             dict(delete=kv.Delete(keys=[key, b"mixed0"])),
+            dict(delete=kv.Delete(keys=[key])),
             dict(exists=kv.Exists(keys=[key, b"mixed0"])),
             dict(count=kv.Count(range=everything)),
             dict(range=kv.Range(range=everything)),
