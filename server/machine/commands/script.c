@@ -308,6 +308,11 @@ static uint64_t count_steps(void *arg)
     return script->own_elements * KV_LUA_STEPS_PER_ELEMENT;
 }
 
+static bool is_long(const struct script *script)
+{
+    return script->own_elements > KV_READ_ELEMENTS;
+}
+
 /* Programs rely on Redis to finish a script that has begun to write. So a limit that kvd meets in
  * the middle is no error for the script to handle: all of it is taken back. */
 static int check_limits(const struct script *script, const struct kv_answer *call)
@@ -315,6 +320,8 @@ static int check_limits(const struct script *script, const struct kv_answer *cal
     struct kv_store *store = &script->machine->store;
     const int status = -(int)call->reply.code;
 
+    /* A dry run cannot pause, and long elements count only here. */
+    store->gave_up |= script->machine->dry == KV_DRY_ON && is_long(script);
     if (kv_store_gives_up(store, 0) || store->work > store->work_max) {
         return refuse_work(script, store->work_max);
     }
@@ -655,15 +662,17 @@ static bool is_new_text(const struct kv_machine *machine, const struct kv_script
 
 /* Stores what a script that may write leaves behind. status: of its run. Returns that status, or
  * KV_TOO_LARGE if a dry run gives up. */
-static int keep_for_later(struct kv_machine *machine,
+static int keep_for_later(const struct script *script,
                           const struct kv_script_run *run,
                           const struct kv_script_outcome *outcome,
                           int status)
 {
+    struct kv_machine *machine = script->machine;
     const bool is_new = status == 0 && is_new_text(machine, run);
     const size_t n_cursors = status == 0 ? outcome->n_cursors : 0;
 
-    if (!kv_noop_end_script(machine, run->command, is_new || n_cursors > 0 || outcome->varies)) {
+    if (!kv_noop_end_script(
+            machine, run->command, is_new || n_cursors > 0 || outcome->varies || is_long(script))) {
         return KV_TOO_LARGE;
     }
     if (is_new) {
@@ -739,7 +748,7 @@ int kv_run_script(struct kv_machine *machine, const Kv__Request *request, struct
     status = status ? status : kv_compile(machine, &text, answer, &run.image);
     status = status ? status : apply_flags(machine, &run, function.flags, &answer->refusal.error);
     status = status ? status : perform(machine, &run, answer, &outcome);
-    status = is_read ? status : keep_for_later(machine, &run, &outcome, status);
+    status = is_read ? status : keep_for_later(&script, &run, &outcome, status);
     if (status != 0) {
         return status;
     }

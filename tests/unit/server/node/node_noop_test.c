@@ -186,9 +186,11 @@ static void scripts_that_need_the_log_get_no_more_dry_runs(void **state)
         SCRIPT("return math.random(9)"),
         SCRIPT("return redis.call([[SRANDMEMBER]], [[s]])"),
         SCRIPT("for i = 1, 1e6 do end"),
+        SCRIPT("for i = 1, 100 do redis.call([[SINTERCARD]], 2, [[s]], [[s]]) end"),
     };
 
     (void)state;
+    CALL(leader, SCRIPT("for i = 1, 2 do redis.call([[SADD]], [[s]], tostring(i):rep(5e5)) end"));
     for (size_t i = 0; i < sizeof scripts / sizeof scripts[0]; i++) {
         assert_int_equal(rounds_of(scripts[i]), 1);
         assert_int_equal(rounds_of(scripts[i]), 1);
