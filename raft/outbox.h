@@ -22,8 +22,8 @@ struct kv_outbox_item;
 
 /* Entries for a spare peer wait at most so long after its last ones, and while they are fewer and
  * smaller than this. A larger message saves little more. */
-#define KV_GATHER_MS 2u
-#define KV_GATHERED_ENTRIES_MAX 8u
+#define KV_GATHER_MS 4u
+#define KV_GATHERED_ENTRIES_MAX 12u
 #define KV_GATHERED_BYTES_MAX (64 * KV_KIB)
 /* A peer is not spare for so long after it has asked for a read index. */
 #define KV_PEER_READS_MS 1000u
