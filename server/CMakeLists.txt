@@ -54,7 +54,7 @@ foreach(name KV_DATA_DIR_DEFAULT KV_LISTEN_HOST_DEFAULT)
     endif()
 endforeach()
 
-add_executable(kvd main.c addresses.c loading.c member.c memory.c notify.c ports.c process.c security.c shard_file.c turn_cpu.c users.c warnings.c)
+add_executable(kvd main.c addresses.c loading.c member.c memory.c notify.c placement.c ports.c process.c security.c shard_file.c turn_cpu.c users.c warnings.c)
 target_compile_definitions(kvd PRIVATE KVD_VERSION="${PROJECT_VERSION}")
 target_link_libraries(kvd PRIVATE kvlink kvnet kvoffline PkgConfig::UV PkgConfig::SYSTEMD PkgConfig::XXHASH Threads::Threads)
 if(TARGET kv_profile_exit)

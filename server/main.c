@@ -22,6 +22,7 @@
 #include "server/notify.h"
 #include "server/offline/deaths.h"
 #include "server/offline/tools.h"
+#include "server/placement.h"
 #include "server/ports.h"
 #include "server/process.h"
 #include "server/security.h"
@@ -85,6 +86,7 @@ struct app {
     bool was_serving;
     struct kv_notify notify;
     struct kv_turn_cpu turn_cpu;
+    struct kv_placement placement;
     struct kv_memory memory;
     struct kv_vitals vitals;
 };
@@ -269,6 +271,7 @@ static void publish(struct app *app)
     app->published_ms = uv_now(&app->loop);
     kv_server_publish(app->server, &status);
     kv_vitals_turn(&app->vitals, app->node, app->server, &status);
+    kv_placement_update(&app->placement, &status, app->log_worker);
     note_serving(app, &status);
     if (!app->stopping) {
         kv_notify_status(&app->notify, &status, app->config.members_text, now_ns() / 1000000);

@@ -1,4 +1,4 @@
-#define _GNU_SOURCE /* pthread_setname_np */
+#define _GNU_SOURCE /* pthread_setname_np, sched_getcpu */
 #include "raft/io/worker.h"
 
 #include "common/assert.h"
@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <pthread.h>
+#include <sched.h>
 #include <semaphore.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
@@ -22,6 +23,8 @@ struct kv_worker_thread {
     pthread_t threads[KV_WAL_WRITES_MAX];
     unsigned n_threads;
     bool is_urgent;
+    bool follows;  /* the processor of the loop */
+    int processor; /* to which it is bound for that; -1: none */
     pthread_mutex_t lock;
     sem_t wake; /* a post for each job, and to stop each thread; a condition costs a further system
                    call */
@@ -120,10 +123,34 @@ static void on_wakeup(void *arg)
     }
 }
 
+/* A refusal changes only the speed. */
+static void bind_to(struct kv_worker_thread *worker, int processor)
+{
+    cpu_set_t allowed;
+
+    if (processor == worker->processor) {
+        return;
+    }
+    worker->processor = processor;
+    CPU_ZERO(&allowed);
+    if (processor >= 0) {
+        CPU_SET((size_t)processor, &allowed);
+    } else {
+        (void)sched_getaffinity(0, sizeof allowed, &allowed);
+    }
+    (void)pthread_setaffinity_np(worker->threads[0], sizeof allowed, &allowed);
+}
+
+void kv_worker_follow(struct kv_worker_thread *worker, bool follows)
+{
+    worker->follows = follows;
+}
+
 static void submit(void *arg, struct kv_job *job)
 {
     struct kv_worker_thread *worker = arg;
 
+    bind_to(worker, worker->follows ? sched_getcpu() : -1);
     pthread_mutex_lock(&worker->lock);
     push(&worker->queued, job);
     pthread_mutex_unlock(&worker->lock);
@@ -155,6 +182,7 @@ static int start(uv_loop_t *loop,
     pthread_mutex_init(&worker->lock, NULL);
     sem_init(&worker->wake, 0, 0);
     worker->is_urgent = is_urgent;
+    worker->processor = -1;
     KV_ASSERT(n_threads > 0 && n_threads <= KV_WAL_WRITES_MAX);
     for (; worker->n_threads < n_threads; worker->n_threads++) {
         pthread_t *thread = &worker->threads[worker->n_threads];

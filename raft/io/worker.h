@@ -19,6 +19,8 @@ int kv_worker_start_urgent(struct uv_loop_s *loop,
                            const char *name,
                            unsigned n_threads,
                            struct kv_worker_thread **ret_worker) KV_MUST_CHECK;
+/* Sets whether a worker of one thread runs each later job on the processor that submits it. */
+void kv_worker_follow(struct kv_worker_thread *worker, bool follows);
 struct kv_worker kv_worker_of(struct kv_worker_thread *worker);
 /* Runs what is queued to its end, joins the thread and closes its handle; done() of jobs not yet
  * reported is not called. The loop must run once more to free the handle. Takes NULL. */
