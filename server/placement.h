@@ -5,9 +5,10 @@
 #include "raft/io/worker.h"
 #include "server/node/node.h"
 
-/* The node's counters at the last decision. Zero at first. */
+/* Zero at first. */
 struct kv_placement {
-    uint64_t syncs, commands;
+    uint64_t syncs, commands;  /* the node's counters at the last decision */
+    uint64_t crowded_until_ms; /* of its uptime: it has had many requests at once */
 };
 
 /* Call now and then. Lets the worker follow the core while a single node on two processors has many

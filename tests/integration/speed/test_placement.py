@@ -23,5 +23,5 @@ def test_the_log_worker_follows_the_core_under_many_writes(node):
             assert set(ask(client, [("SET", "key", "value")] * n_writes)) == {b"+OK\r\n"}
             return os.sched_getaffinity(worker)
 
-        wait_until(lambda: len(processors_after(40)) == 1, "the worker is bound")
+        wait_until(lambda: len(processors_after(36)) == 1, "the worker is bound")
         wait_until(lambda: processors_after(1) == two, "the worker is free again")
