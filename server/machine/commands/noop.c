@@ -336,8 +336,8 @@ static bool look(struct kv_machine *machine, const Kv__Request *request)
     return result;
 }
 
-/* On trial, users and shards count their refusals, and
- * would count those of a failed dry run twice. */
+/* On trial, users and shards count their refusals, and would count those of a failed dry run twice.
+ */
 static bool allows_dry_runs(const struct kv_machine *machine)
 {
     const struct kv_shard_table *table = kv_machine_shard_table(machine);
