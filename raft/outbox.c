@@ -431,10 +431,10 @@ void kv_outbox_pump(struct kv_outbox *outbox)
         struct kv_outbox_item *item;
 
         while ((item = outbox->queues[cls].first) && gate_is_open(outbox, item->gate_sequence)) {
+            item->may_gather = gathers(outbox, item);
             if (!item->is_append) {
                 (void)net_send(outbox, cls, kv_slice_of(item->head, item->size), NULL, 0);
-            } else if ((item->may_gather = gathers(outbox, item)) ||
-                       pump_append(outbox, item) == PUMP_BLOCKED) {
+            } else if (item->may_gather || pump_append(outbox, item) == PUMP_BLOCKED) {
                 break;
             }
             pop(outbox, cls);

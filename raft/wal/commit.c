@@ -1,10 +1,10 @@
 /* Group commit: starts the batches of the log, and reports their ends in order. Core thread.
  *
- * | state of a batch | where it is                        | leaves it when                |
- * |------------------|------------------------------------|-------------------------------|
- * | waiting          | from first_batch on; the last grows | may_start() allows it        |
- * | started          | from first_started on, at a worker | its job is done               |
- * | done             | there, with is_done                | all earlier ones are done     |
+ * | state of a batch | where it is                         | leaves the state when     |
+ * |------------------|-------------------------------------|---------------------------|
+ * | waiting          | from first_batch on; the last grows | may_start() allows it     |
+ * | started          | from first_started on, at a worker  | its job is done           |
+ * | done             | there, with is_done                 | all earlier ones are done |
  *
  * L7: a batch is reported only after all earlier ones.
  * L8: started batches share no block, and only direct writes run beside each other. */
