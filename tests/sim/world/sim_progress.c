@@ -199,9 +199,11 @@ static uint64_t count_handovers(const struct sim *sim)
 static void check_all(struct sim *sim)
 {
     const uint64_t n_before = count_handovers(sim);
+    const struct sim_node *leader = &sim->nodes[sim_leader(sim)];
 
-    /* A disk that stalled earlier does not hang together with the others. */
-    if (sim->nodes[sim_leader(sim)].node->replica_status.stall.wait_ms > TOGETHER_MS) {
+    /* A disk that stalled earlier does not hang and return together with the others. */
+    if (leader->node->replica_status.stall.wait_ms > TOGETHER_MS ||
+        last_job_ns(sim, leader->id) > sim->now_ns + TOGETHER_MS * SIM_MS) {
         return;
     }
     KV_REACHED("all-disks-hang");
