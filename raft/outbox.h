@@ -25,6 +25,8 @@ struct kv_outbox_item;
 #define KV_GATHER_MS 4u
 #define KV_GATHERED_ENTRIES_MAX 12u
 #define KV_GATHERED_BYTES_MAX (64 * KV_KIB)
+/* No peer is spare after a commit that leaves more entries in progress. */
+#define KV_NEAR_ENTRIES_MAX 2u
 /* A peer is not spare for so long after it has asked for a read index. */
 #define KV_PEER_READS_MS 1000u
 

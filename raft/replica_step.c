@@ -268,14 +268,18 @@ static void note_change(struct kv_replica *r)
     }
 }
 
-/* The leader and the peers that are not spare always form a quorum. */
+/* The leader and the peers that are not spare always form a quorum. With many entries in progress
+ * the network is slow, and a commit should have the faster of all answers. */
 static void note_spare_peers(struct kv_replica *r)
 {
+    const raft_index commit = raft_commit_index(&r->raft);
+    const bool is_near = raft_last_index(&r->raft) - commit <= KV_NEAR_ENTRIES_MAX;
+
     for (size_t i = 0; i < r->n_peers; i++) {
         raft_index match;
 
-        r->peers[i].is_spare = raft_match_index(&r->raft, r->peers[i].id, &match) == 0 &&
-                               match < raft_commit_index(&r->raft);
+        r->peers[i].is_spare =
+            is_near && raft_match_index(&r->raft, r->peers[i].id, &match) == 0 && match < commit;
     }
 }
 

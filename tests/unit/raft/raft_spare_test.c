@@ -127,6 +127,19 @@ static void no_peer_is_spare_while_the_leaders_disk_is_the_slowest(void **state)
     assert_int_equal(sent_to(3), 1);
 }
 
+static void no_peer_is_spare_on_a_slow_network(void **state)
+{
+    const raft_index first = last_index() + 1;
+
+    (void)state;
+    for (unsigned i = 0; i <= KV_NEAR_ENTRIES_MAX + 1; i++) {
+        propose(8);
+    }
+    assert_int_equal(sent_to(3), 0);
+    replica_rig_answer_append(&rig, 2, 0, first);
+    assert_int_equal(sent_to(3), KV_NEAR_ENTRIES_MAX + 2);
+}
+
 static void a_read_at_the_peer_ends_the_gathering(void **state)
 {
     Kv__PeerMessage message = KV__PEER_MESSAGE__INIT;
@@ -189,6 +202,7 @@ int main(void)
         TEST(large_entries_go_before_their_time),
         TEST(a_spare_peer_takes_the_place_of_a_silent_one),
         TEST(no_peer_is_spare_while_the_leaders_disk_is_the_slowest),
+        TEST(no_peer_is_spare_on_a_slow_network),
         TEST(a_read_at_the_peer_ends_the_gathering),
         TEST(a_transfer_ends_the_gathering),
         cmocka_unit_test_setup_teardown(a_candidate_that_cannot_win_starts_the_early_election,
