@@ -105,7 +105,7 @@ target_link_options(net_http_test PRIVATE -Wl,--wrap=kv_login_of,--wrap=kv_login
 
 # A raft/ whose memory the test gives, but for what queues writes for the log: without memory for that it asserts.
 file(GLOB_RECURSE scarce_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/raft/*.c)
-list(FILTER scarce_sources EXCLUDE REGEX "/raft/(io/|transport/|offline/inspect|wal/(wal|segments)[.])[^/]*$")
+list(FILTER scarce_sources EXCLUDE REGEX "/raft/(io/|transport/|offline/inspect|wal/(wal|commit|segments)[.])[^/]*$")
 target_sources(raft_memory_test PRIVATE ${scarce_sources})
 target_compile_definitions(raft_memory_test PRIVATE malloc=scarce_malloc calloc=scarce_calloc realloc=scarce_realloc
                                                     raft_malloc=scarce_malloc)

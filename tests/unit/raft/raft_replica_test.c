@@ -674,9 +674,10 @@ static void a_commit_notice_speaks_of_what_the_peer_has(void **state)
     (void)state;
     replica_rig_lead(&rig);
     assert_int_equal(replica_rig_propose(&rig), 0);
-    replica_rig_settle(&rig);
+    /* The commit needs both peers, so neither is spare. */
     replica_rig_answer_append(&rig, 2, 0, raft_last_index(&rig.replica->raft));
     replica_rig_answer_append(&rig, 3, 0, raft_last_index(&rig.replica->raft));
+    replica_rig_settle(&rig);
     for (int i = 0; i < 4; i++) {
         assert_int_equal(replica_rig_propose(&rig), 0);
     }

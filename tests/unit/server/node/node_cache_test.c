@@ -84,6 +84,7 @@ static void reads_on_each_node_keep_their_keys(void **state)
     for (unsigned node = 1; node <= 3; node++) {
         assert_int_equal(ASK(leader, "put { key: 'c/hot%u' }", node), 0);
     }
+    cluster_run_ms(cluster, 10); /* each follower has these keys */
     for (unsigned i = 0; i < 500; i++) {
         assert_int_equal(ASK(leader, "put { key: 'c/%u' value: '%060u' }", i, i), 0);
         for (unsigned node = 1; node <= 3 && i % 10 == 0; node++) {
