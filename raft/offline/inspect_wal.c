@@ -580,7 +580,7 @@ static int judge_log(const struct kv_inspect *inspect,
 {
     struct view view = {view_ops, inspect->disk};
     struct kv_wal_options options = {
-        .disk = {&view.ops, &view, inspect->disk->name},
+        .disk = {.ops = &view.ops, .disk = &view, .name = inspect->disk->name},
         .log_worker = {&no_worker, NULL},
         .file_worker = {&no_worker, NULL},
         .cluster_id = cluster_id,

@@ -94,7 +94,7 @@ int kv_snapshot_stream_open(const struct kv_snapshot_meta *meta,
         return kv_snapshot_no_memory(ret_error);
     }
     *stream = (struct kv_snapshot_stream){
-        .pipe = {&pipe_ops, stream, "memory"}, .read = read, .view = view};
+        .pipe = {.ops = &pipe_ops, .disk = stream, .name = "memory"}, .read = read, .view = view};
     kv_buf_init(&stream->raw, KV_SNAPSHOT_BLOCK_BYTES_MAX);
     kv_buf_init(&stream->unread, UNREAD_BYTES_MAX);
     replacing.replaces = true;

@@ -9,7 +9,7 @@ from kvcluster import WITH_REDIS, wait_until
 from resp import ask
 
 
-@pytest.mark.cluster(nodes=1, options=[WITH_REDIS])
+@pytest.mark.cluster(nodes=1, options=[WITH_REDIS], fresh=True)
 def test_the_log_worker_follows_the_core_under_many_writes(node):
     two = set(sorted(os.sched_getaffinity(0))[:2])
     if len(two) < 2:
