@@ -488,6 +488,13 @@ static void cut_start(struct sim_node *node)
     }
 }
 
+static void reset_workers(struct sim_node *node)
+{
+    for (unsigned i = 0; i < SIM_WORKERS; i++) {
+        node->workers[i] = (struct sim_worker){.node = node};
+    }
+}
+
 static struct kv_disk disk_of(struct sim_node *node)
 {
     if ((node->sim->options.seed + node->id) % BUFFERED_EVERY != 0) {
@@ -550,9 +557,7 @@ void sim_node_start(struct sim_node *node)
     node->incarnation++;
     node->paused_until_ns = node->hash_error = 0;
     node->timer_ms = node->timer_event_ns = UINT64_MAX;
-    for (unsigned i = 0; i < SIM_WORKERS; i++) {
-        node->workers[i] = (struct sim_worker){.node = node};
-    }
+    reset_workers(node);
     sim->counts.restarts++;
     cut_start(node);
     if (kv_node_open(&options, &env, &node->node, &error) != 0) {
