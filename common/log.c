@@ -30,7 +30,8 @@ enum {
 };
 _Static_assert(3 * LINE_BYTES_MAX < PIPE_BUF, "a batch holds a line and the count of dropped ones");
 
-enum kv_log_level kv_log_threshold = KV_LOG_INFO;
+_Atomic(enum kv_log_level) kv_log_threshold = KV_LOG_INFO;
+static bool is_started; /* set before other threads start */
 
 static const char *const level_names[] = {"debug", "info", "warn", "error", "off"};
 
@@ -59,7 +60,27 @@ static struct sigaction former_actions[FATAL_SIGNALS];
 
 void kv_log_set_level(enum kv_log_level level)
 {
-    kv_log_threshold = level;
+    const enum kv_log_level former =
+        atomic_exchange_explicit(&kv_log_threshold, level, memory_order_relaxed);
+
+    if (is_started && level != former) {
+        kv_log_write(KV_LOG_INFO,
+                     "kvd",
+                     "log_level_changed",
+                     "from=%s to=%s",
+                     level_names[former],
+                     level_names[level]);
+    }
+}
+
+enum kv_log_level kv_log_level(void)
+{
+    return atomic_load_explicit(&kv_log_threshold, memory_order_relaxed);
+}
+
+const char *kv_log_level_name(enum kv_log_level level)
+{
+    return level_names[level];
 }
 
 void kv_log_set_sink(void (*new_sink)(void *arg, const char *line), void *arg)
@@ -317,6 +338,7 @@ void kv_log_start(enum kv_log_level level)
                                      .sa_flags = SA_SIGINFO | SA_ONSTACK};
 
     kv_log_set_level(level);
+    is_started = true;
     queue.has_writer = start_writer();
     (void)atexit(kv_log_flush);
     for (size_t i = 0; i < FATAL_SIGNALS; i++) {

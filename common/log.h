@@ -11,11 +11,17 @@
 
 #include "common/status.h"
 
+#include <stdatomic.h>
 #include <stdint.h>
 
 enum kv_log_level { KV_LOG_DEBUG, KV_LOG_INFO, KV_LOG_WARN, KV_LOG_ERROR, KV_LOG_OFF };
 
+/* Sets the level, from any thread. After kv_log_start(), a change logs one line at every level. */
 void kv_log_set_level(enum kv_log_level level);
+/* Returns the level in force. */
+enum kv_log_level kv_log_level(void);
+/* Returns "debug", "info", "warn", "error" or "off". */
+const char *kv_log_level_name(enum kv_log_level level);
 /* Sets the level, and starts a thread that writes the lines. Call it once, before other threads
  * start. From then on a slow standard error holds the callers for at most 50 ms of a second, and a
  * blocked one only once. The newest 256 KiB of lines wait; older ones are dropped. exit() and fatal
@@ -34,18 +40,18 @@ void kv_log_set_sink(void (*sink)(void *arg, const char *line), void *arg);
 /* "debug" "info" "warn" ("warning") "error" "off", in any case; KV_INVALID otherwise. */
 int kv_log_level_parse(const char *name, enum kv_log_level *ret_level) KV_MUST_CHECK;
 
-extern enum kv_log_level kv_log_threshold;
+extern _Atomic(enum kv_log_level) kv_log_threshold;
 void kv_log_write(enum kv_log_level level,
                   const char *module,
                   const char *event,
                   const char *format,
                   ...) KV_PRINTF(4, 5);
 
-#define KV_LOG(level, module, event, ...)                             \
-    do {                                                              \
-        if (KV_LOG_##level >= kv_log_threshold) {                     \
-            kv_log_write(KV_LOG_##level, module, event, __VA_ARGS__); \
-        }                                                             \
+#define KV_LOG(level, module, event, ...)                                                      \
+    do {                                                                                       \
+        if (KV_LOG_##level >= atomic_load_explicit(&kv_log_threshold, memory_order_relaxed)) { \
+            kv_log_write(KV_LOG_##level, module, event, __VA_ARGS__);                          \
+        }                                                                                      \
     } while (0)
 
 #endif
