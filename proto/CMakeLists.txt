@@ -46,7 +46,8 @@ set_target_properties(kvproto PROPERTIES KV_LIBKV_SOURCES "${kvproto_sources}")
 
 if(KV_PROGRAMS)
     # libkv does without these files, and so without what they need.
-    target_sources(kvproto PRIVATE json.c log_copy.c names/key_name.c)
+    target_sources(kvproto PRIVATE activity/join.c json.c log_copy.c names/key_name.c)
+    target_link_libraries(kvproto PRIVATE m)
     target_include_directories(kvproto PRIVATE ${XXHASH_INCLUDE_DIRS})
     # Commands, payloads and files of Redis; pure.
     file(GLOB_RECURSE kvredis_sources CONFIGURE_DEPENDS redis/*.c)

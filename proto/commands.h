@@ -230,6 +230,7 @@ enum kv_command_flags {
     X(protect_list, PROTECT_LIST, READ, 0, OPERATE)                                  \
     X(auth_report, AUTH_REPORT, NODE, KV_REPEATABLE, ROOT)                           \
     X(usage_report, USAGE_REPORT, NODE, KV_REPEATABLE, OPERATE)                      \
+    X(activity, ACTIVITY, NODE, KV_REPEATABLE, OPERATE)                              \
     /* shards */                                                                     \
     X(shard_get, SHARD_GET, READ, 0, OWN)                                            \
     X(shard_set, SHARD_SET, WRITE, KV_REPEATABLE, ROOT)                              \
