@@ -1,6 +1,7 @@
 #define _XOPEN_SOURCE 700 /* for SA_ONSTACK */
 #include "common/log.h"
 #include "common/format.h"
+#include "common/text/log_json.h"
 #include "common/text/text.h"
 
 #include <errno.h>
@@ -19,7 +20,8 @@
 #include <unistd.h>
 
 enum {
-    LINE_BYTES_MAX = 1024,
+    LINE_BYTES_MAX = 1024, /* of text */
+    DROPPED_BYTES_MAX = 256,
     RING_BYTES = 256 * 1024, /* about 2,000 lines */
     /* So long in each second threads wait for their lines: one heartbeat of the leader. */
     WAIT_MS = 50,
@@ -28,10 +30,12 @@ enum {
     MS_NS = 1000000,
     S_NS = 1000 * MS_NS,
 };
-_Static_assert(3 * LINE_BYTES_MAX < PIPE_BUF, "a batch holds a line and the count of dropped ones");
+_Static_assert(2 * LINE_BYTES_MAX < KV_LOG_JSON_BYTES_MAX, "one buffer serves both formats");
+_Static_assert(KV_LOG_JSON_BYTES_MAX + DROPPED_BYTES_MAX < PIPE_BUF,
+               "a batch holds a line and the count of dropped ones");
 
 _Atomic(enum kv_log_level) kv_log_threshold = KV_LOG_INFO;
-static bool is_started; /* set before other threads start */
+static bool is_started, is_json; /* set before other threads start */
 
 static const char *const level_names[] = {"debug", "info", "warn", "error", "off"};
 
@@ -83,6 +87,16 @@ const char *kv_log_level_name(enum kv_log_level level)
     return level_names[level];
 }
 
+void kv_log_set_json(bool is_on)
+{
+    is_json = is_on;
+}
+
+bool kv_log_is_json(void)
+{
+    return is_json;
+}
+
 void kv_log_set_sink(void (*new_sink)(void *arg, const char *line), void *arg)
 {
     pthread_mutex_lock(&sink_lock);
@@ -125,6 +139,51 @@ format_head(char *line, enum kv_log_level level, const char *module, const char 
                              event);
     /* The names are ours and short; a format alone must not write behind the line. */
     return size < LINE_BYTES_MAX - 1 ? size : LINE_BYTES_MAX - 1;
+}
+
+/* Returns the size of the line, which has no newline. */
+KV_PRINTF(5, 0)
+static size_t vformat_line(char line[KV_LOG_JSON_BYTES_MAX],
+                           enum kv_log_level level,
+                           const char *module,
+                           const char *event,
+                           const char *format,
+                           va_list arguments)
+{
+    size_t size;
+
+    if (is_json) {
+        char head[LINE_BYTES_MAX];
+
+        (void)format_head(head, level, module, event);
+        return kv_log_json_format(line, head, format, arguments);
+    }
+    size = format_head(line, level, module, event);
+    if (format[0] != '\0') {
+        line[size++] = ' ';
+        kv_vformat(line + size, LINE_BYTES_MAX - size, format, arguments);
+        size += strlen(line + size);
+    }
+    kv_text_mask(line, size);
+    return size;
+}
+
+/* Formats a line of the log's own, with its newline. */
+KV_PRINTF(4, 5)
+static size_t format_own_line(char line[KV_LOG_JSON_BYTES_MAX + 1],
+                              enum kv_log_level level,
+                              const char *event,
+                              const char *format,
+                              ...)
+{
+    va_list arguments;
+    size_t size;
+
+    va_start(arguments, format);
+    size = vformat_line(line, level, "kvd", event, format, arguments);
+    va_end(arguments);
+    line[size++] = '\n';
+    return size;
 }
 
 /* ---------------------------------------------------------------- the writer */
@@ -172,10 +231,7 @@ static size_t take_lines(char batch[PIPE_BUF], size_t size)
 
 static size_t format_dropped(char *line, uint64_t count)
 {
-    const size_t size = format_head(line, KV_LOG_WARN, "kvd", "log_lines_dropped");
-
-    return size +
-           (size_t)snprintf(line + size, LINE_BYTES_MAX - size, " lines=%" PRIu64 "\n", count);
+    return format_own_line(line, KV_LOG_WARN, "log_lines_dropped", "lines=%" PRIu64, count);
 }
 
 static void *run_writer(void *arg)
@@ -348,15 +404,15 @@ void kv_log_start(enum kv_log_level level)
 
 void kv_log_say(const char *format, ...)
 {
-    char line[2 * LINE_BYTES_MAX];
+    char text[2 * LINE_BYTES_MAX], line[KV_LOG_JSON_BYTES_MAX + 1];
     va_list arguments;
     size_t size;
 
     va_start(arguments, format);
-    kv_vformat(line, sizeof line, format, arguments);
+    kv_vformat(text, sizeof text, format, arguments);
     va_end(arguments);
-    size = strlen(line);
-    line[size++] = '\n';
+    size = is_json ? format_own_line(line, KV_LOG_ERROR, "message", "message=\"%s\"", text)
+                   : (size_t)snprintf(line, sizeof line, "%s\n", text);
     /* A sink has the lock when one of its assertions fails. */
     if (!queue.has_writer) {
         (void)write_all(line, size);
@@ -367,21 +423,9 @@ void kv_log_say(const char *format, ...)
     pthread_mutex_unlock(&sink_lock);
 }
 
-void kv_log_write(
-    enum kv_log_level level, const char *module, const char *event, const char *format, ...)
+/* The line has room for one more byte. */
+static void deliver(char *line, size_t size)
 {
-    char line[LINE_BYTES_MAX + 1];
-    size_t size = format_head(line, level, module, event);
-    va_list arguments;
-
-    if (format[0] != '\0') {
-        line[size++] = ' ';
-        va_start(arguments, format);
-        kv_vformat(line + size, LINE_BYTES_MAX - size, format, arguments);
-        va_end(arguments);
-        size += strlen(line + size);
-    }
-    kv_text_mask(line, size);
     pthread_mutex_lock(&sink_lock);
     if (sink) {
         line[size] = '\0';
@@ -391,4 +435,30 @@ void kv_log_write(
         put_line(line, size);
     }
     pthread_mutex_unlock(&sink_lock);
+}
+
+void kv_log_write(
+    enum kv_log_level level, const char *module, const char *event, const char *format, ...)
+{
+    char line[KV_LOG_JSON_BYTES_MAX + 1];
+    va_list arguments;
+    size_t size;
+
+    va_start(arguments, format);
+    size = vformat_line(line, level, module, event, format, arguments);
+    va_end(arguments);
+    deliver(line, size);
+}
+
+void kv_log_pairs(enum kv_log_level level, const char *module, const char *event, const char *pairs)
+{
+    char text[LINE_BYTES_MAX], line[KV_LOG_JSON_BYTES_MAX + 1];
+    size_t size;
+
+    if (level < kv_log_level()) {
+        return;
+    }
+    size = format_head(text, level, module, event);
+    kv_format(text + size, sizeof text - size, " %s", pairs);
+    deliver(is_json ? line : text, is_json ? kv_log_json_convert(line, text) : strlen(text));
 }

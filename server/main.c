@@ -755,16 +755,17 @@ int main(int argc, char **argv)
     if (code >= 0) {
         return code;
     }
-    if (kv_config_load(argc, argv, environ, &app.config, &action, &error) != 0 ||
-        (action == KV_CONFIG_CHECK && kv_security_check(&app.config, &error) != 0) ||
+    code = kv_config_load(argc, argv, environ, &app.config, &action, &error);
+    kv_log_set_json(code == 0 && strcmp(app.config.log_format, "json") == 0);
+    if (code != 0 || (action == KV_CONFIG_CHECK && kv_security_check(&app.config, &error) != 0) ||
         ((action == KV_CONFIG_CHECK || action == KV_CONFIG_RUN) &&
          kv_users_host_read(&app.users, &app.config, &error) != 0)) {
-        fprintf(stderr, "kvd: %s\n", error.message);
+        kv_log_say("kvd: %s", error.message);
         return EXIT_USAGE;
     }
     code = only_tell(&app.config, action);
     if (code >= 0 && (fflush(stdout) != 0 || ferror(stdout))) {
-        fprintf(stderr, "kvd: cannot write the output: %s\n", strerror(errno));
+        kv_log_say("kvd: cannot write the output: %s", strerror(errno));
         return EXIT_CANNOT_START;
     }
     if (code >= 0) {

@@ -75,7 +75,7 @@ int kv_ports_announce(const struct kv_config *config,
     bool failed;
 
     list_ports(ports, line, sizeof line);
-    KV_LOG(INFO, "kvd", "listening", "%s", line);
+    kv_log_pairs(KV_LOG_INFO, "kvd", "listening", line);
     if (!config->ports_file[0]) {
         return 0;
     }

@@ -405,6 +405,8 @@ static bool is_printed(const struct kv_option *option, const char *field)
                                         "etcd-metrics",
                                         "http-published-on",
                                         "link-tls-ca",
+                                        "log-format",
+                                        "log-keys",
                                         "memory-limit",
                                         "redis-socket-access",
                                         "redis-wide",

@@ -74,6 +74,8 @@ struct kv_config {
     uint64_t memory_limit_bytes;   /* KV_CONFIG_AUTO: by the cgroup or the host */
     uint64_t max_data_bytes; /* of a new cluster; 0: no limit; KV_CONFIG_AUTO: by the memory */
     char log_level[KV_CONFIG_TEXT_BYTES];
+    char log_format[KV_CONFIG_WORD_BYTES];
+    bool log_keys;
     bool peer_compression;
     bool core_dumps;
     char tls_text[KV_CONFIG_WORD_BYTES];

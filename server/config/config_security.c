@@ -19,6 +19,7 @@ static const struct choice {
     {"tls-client-cert", {"ask", "require"}, "ask or require"},
     {"tls-min-version", {"1.2", "1.3"}, "1.2 or 1.3"},
     {"etcd-metrics", {"off", "on", "plain"}, "off, on or plain"},
+    {"log-format", {"text", "json"}, "text or json"},
     {"redis-socket-access", {"owner", "group", "all"}, "owner, group or all"},
     {"open-to", {"any", "private", "loopback", "auto"}, "loopback, private, any or auto"},
 };

@@ -28,7 +28,7 @@ shift
 node=$!
 
 tries=3000
-until grep -qs ' kvd serving ' "$folder/log"; do
+until grep -qs -e ' kvd serving ' -e '"event":"serving"' "$folder/log"; do
     if ! kill -0 $node 2>/dev/null; then
         echo "kvd has exited:"
     elif [ $((tries -= 1)) -eq 0 ]; then

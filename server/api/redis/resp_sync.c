@@ -85,14 +85,20 @@ static void finish(struct resp_conn *resp)
            report->n_keys,
            report->size_bytes,
            duration_ns / 1000000);
-    if (report->left_out[0]) {
+    if (report->left_out[0] && report->needs_target) {
         KV_LOG(WARN,
                "redis",
                "rdb_left_out",
-               "to=%s what=\"%s\"%s",
+               "to=%s what=\"%s\" hint=\"CONFIG SET rdb-target chooses a format\"",
                resp->conn.address,
-               report->left_out,
-               report->needs_target ? " hint=\"CONFIG SET rdb-target chooses a format\"" : "");
+               report->left_out);
+    } else if (report->left_out[0]) {
+        KV_LOG(WARN,
+               "redis",
+               "rdb_left_out",
+               "to=%s what=\"%s\"",
+               resp->conn.address,
+               report->left_out);
     }
     kv_redis_tally_add(resp->tally, sync->call, kv_slice_of(NULL, 0), duration_ns);
     forget(resp);

@@ -2,6 +2,7 @@
 
 import contextlib
 import hashlib
+import json
 import os
 import pathlib
 import shlex
@@ -146,6 +147,23 @@ def test_tls_and_logins_by_certificate(tmp_path):
         root("auth enable")
         assert root("put a 1") == "OK\n"
         assert client("app").error("get a") == "etcdserver: permission denied"
+
+
+def test_the_log_is_json_only_on_request(tmp_path):
+    with members_in(tmp_path, 1) as (member,):
+        flags = f"--initial-advertise-peer-urls {member.peer_url} --enable-v2"
+        member.start(f"{flags} --log-format json")
+        member.wait_ready()
+        member.process.terminate()
+        assert member.process.wait(PATIENCE_S) == 0
+        lines = [json.loads(line) for line in member.log.read_text().splitlines()]
+        assert "--enable-v2 has no effect" in lines[0]["message"]
+        assert "serving" in [line["event"] for line in lines]
+
+        member.start(flags)
+        member.wait_ready()
+        assert "\nready to serve client requests\n" in member.log.read_text()
+        assert " info kvd listening " in member.log.read_text()
 
 
 def run(folder, flags):

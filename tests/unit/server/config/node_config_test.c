@@ -390,6 +390,7 @@ static void test_bad_flags(void **state)
         {{"--data-dir", "/a\xff"}, "data-dir has control characters, or is not UTF-8"},
         {{"--data-dir", "/a\xc1\x81"}, "data-dir has control characters, or is not UTF-8"},
         {{"--data-dir", "/a\xe2\x80\xa8"}, "data-dir has control characters, or is not UTF-8"},
+        {{"--log-format", "xml"}, "log-format must be text or json, not \"xml\""},
         {{"--log-level", "loud"},
          "log-level must be debug, info, warn, error or off, not \"loud\""},
     };
