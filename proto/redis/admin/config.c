@@ -1,4 +1,5 @@
 /* CONFIG: kvd's settings under redis's names, and what redis has that makes no difference here. */
+#include "common/log.h"
 #include "proto/eviction.h"
 #include "proto/keyspace.h"
 #include "proto/redis/command.h"
@@ -7,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #define IMMUTABLE "can't set immutable config"
 
@@ -14,7 +16,7 @@
 enum kind {
     FIXED,    /* kvd knows no other */
     PASSWORD, /* of the user `default`: it is neither shown nor set here */
-    /* Remembered by the node, without effect. */
+    /* Remembered by the node, without effect. docs/guide/redis.md names each such setting. */
     TRUTH,
     NUMBER,
     SHARE, /* bytes, or a percentage */
@@ -25,6 +27,7 @@ enum kind {
     POLICY,
     EVENTS,
     /* The node's. */
+    LOG_LEVEL,
     RDB_TARGET,
     SLOWER_THAN,
     REQUEST_ABOVE,
@@ -85,7 +88,7 @@ static const struct setting settings[] = {
     {"list-compress-depth", "0", NUMBER},
     {"list-max-listpack-size", "-2", NUMBER},
     {"list-max-ziplist-size", "-2", NUMBER},
-    {"loglevel", "notice", TEXT},
+    {"loglevel", "", LOG_LEVEL},
     {"lua-time-limit", "5000", NUMBER},
     {"maxclients", "", CONNECTIONS},
     {"maxmemory", "", DATA_LIMIT},
@@ -167,6 +170,43 @@ static void write_events(struct kv_redis_out *out, uint64_t bits)
         }
     }
     kv_redis_write_bulk(out, kv_slice_of(letters, n));
+}
+
+/* ---------------------------------------------------------------- loglevel */
+
+/* Takes Redis's names and kvd's. Redis's verbose shows connections, as kvd's debug does. */
+static bool parse_level(struct kv_slice word, enum kv_log_level *ret_level)
+{
+    static const char *const synonyms[][2] = {
+        {"verbose", "debug"}, {"notice", "info"}, {"nothing", "off"}};
+    char name[16] = "";
+
+    if (word.size > 0) {
+        memcpy(name, word.data, word.size < sizeof name ? word.size : sizeof name - 1);
+    }
+    for (size_t i = 0; i < sizeof synonyms / sizeof synonyms[0]; i++) {
+        if (strcasecmp(name, synonyms[i][0]) == 0) {
+            return kv_log_level_parse(synonyms[i][1], ret_level) == 0;
+        }
+    }
+    return kv_log_level_parse(name, ret_level) == 0;
+}
+
+/* Returns Redis's name of the level in force. A tool that has set verbose reads it back. */
+static const char *level_name(struct kv_redis_host *host, size_t row)
+{
+    static const char *const names[] = {[KV_LOG_DEBUG] = "debug",
+                                        [KV_LOG_INFO] = "notice",
+                                        [KV_LOG_WARN] = "warning",
+                                        [KV_LOG_ERROR] = "warning",
+                                        [KV_LOG_OFF] = "nothing"};
+    const enum kv_log_level level = kv_log_level();
+    bool is_verbose;
+
+    host->lock(host->arg);
+    is_verbose = host->settings[row] && strcasecmp(host->settings[row], "verbose") == 0;
+    host->unlock(host->arg);
+    return level == KV_LOG_DEBUG && is_verbose ? "verbose" : names[level];
 }
 
 /* ---------------------------------------------------------------- config get */
@@ -282,6 +322,9 @@ static void write_value(struct kv_redis_call *call, size_t row, const struct kv_
         return;
     case POLICY:
         kv_redis_write_string(call->out, kv_eviction_policy_name(facts->eviction_policy));
+        return;
+    case LOG_LEVEL:
+        kv_redis_write_string(call->out, level_name(host, row));
         return;
     case CONNECTIONS:
         kv_redis_write_digits(call->out, (int64_t)facts->max_connections);
@@ -429,11 +472,16 @@ static const char *find_share_fault(struct kv_slice value)
 static const char *find_fault(const struct kv_redis_call *call, uint32_t word, size_t row)
 {
     const struct kv_slice value = call->words[word + 1];
+    enum kv_log_level level;
     enum kv_rdb_target target;
     bool has_json;
     uint64_t bytes;
 
     switch (settings[row].kind) {
+    case LOG_LEVEL:
+        return parse_level(value, &level) ? NULL
+                                          : "argument(s) must be one of the following: debug, "
+                                            "verbose, notice, warning, nothing";
     case RDB_TARGET:
         return kv_rdb_parse_target(value, &target, &has_json)
                    ? NULL
@@ -611,8 +659,12 @@ void kv_redis_translate_config_set(struct kv_redis_call *call)
     }
     for (uint32_t i = 2; i < call->n_words && find_row(call, i, &row); i += 2) {
         _Atomic int64_t *live = live_number(call->host, settings[row].kind);
+        enum kv_log_level level;
         int64_t number = 0;
 
+        if (settings[row].kind == LOG_LEVEL && parse_level(call->words[i + 1], &level)) {
+            kv_log_set_level(level);
+        }
         if (cluster_name(settings[row].kind)) {
             call->options |= (uint32_t)!is_lacking(call, settings[row].kind) << settings[row].kind;
         } else if (live && parse_number(call->words[i + 1], &number)) {
