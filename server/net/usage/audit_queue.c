@@ -2,6 +2,8 @@
 
 #include "common/assert.h"
 #include "common/crc32c.h"
+#include "common/log.h"
+#include "common/text/log_json.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,6 +15,7 @@
 enum tier { TIER_REPEATS, TIER_REFUSALS, TIER_COARSE, TIERS };
 
 enum { PERIOD_MS = 1000, ROWS = KV_AUDIT_ROWS_MAX };
+_Static_assert(KV_LOG_JSON_BYTES_MAX < KV_AUDIT_LINE_BYTES_MAX, "a line may be JSON");
 
 /* Equal entries since the last line about them. */
 struct row {
@@ -107,6 +110,12 @@ static bool try_put(struct kv_audit_queue *queue,
     if (queue->lost_unwritten > 0) {
         size += (size_t)snprintf(
             line + size, sizeof line - size, " lost=%" PRIu64, queue->lost_unwritten);
+    }
+    if (kv_log_is_json()) {
+        char json[KV_LOG_JSON_BYTES_MAX];
+
+        size = kv_log_json_convert(json, line);
+        memcpy(line, json, size);
     }
     line[size++] = '\n';
     if (queue->size + size > most) {

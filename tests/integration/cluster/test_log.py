@@ -115,8 +115,8 @@ def test_only_an_operator_changes_the_level_and_debug_shows_no_secret(tmp_path):
 def test_each_line_is_json(tmp_path):
     password = tmp_path / FORGERY
     password.write_text(" with blanks ")
-    options = [f"--root-password-file={password}", f"--audit-log={tmp_path}/audit"]
-    with Kvd(tmp_path, WITH_REDIS, "--log-format=json", *options) as server:
+    options = ["--log-format=json", f"--root-password-file={password}"]
+    with Kvd(tmp_path, WITH_REDIS, *options) as server:
         wait_until(lambda: '"event":"serving"' in log_of(server), "kvd serves")
         with connect(server, username="root", password=" with blanks ") as root:
             assert root.config_set("loglevel", "debug")
@@ -131,6 +131,8 @@ def test_each_line_is_json(tmp_path):
     assert lines["root_password_has_blanks"]["path"] == str(password)
     assert (lines["role"]["role"], lines["role"]["leader"]) == ("leader", 1)
     assert lines["log_level_changed"]["to"] == "debug"
+    assert lines["login"]["module"] == "audit" and lines["login"]["count"] == 1
+    assert lines["refused"]["key"].startswith("a\\x22 level=off event=")
     assert lines["stopped"]["exit_code"] == 0
 
 
