@@ -541,6 +541,8 @@ static int open_node(struct app *app, struct kv_error *ret_error)
         .is_redis_wide = app->config.redis_wide,
         .backup_bytes_per_s = app->config.snapshot_bytes_per_s,
         .script_observer = kv_server_script_observer(app->server),
+        .activity_ops = &kv_server_activity_ops,
+        .activity_arg = app->server,
         .ops = &node_ops,
         .arg = app,
     };

@@ -7,7 +7,6 @@
 void kv_redis_host_init(struct kv_redis_host *host)
 {
     host->trim_step = KV_STREAM_TRIM_STEP;
-    kv_redis_logs_init(host->logs);
     for (size_t row = 0; kv_redis_command_at(row); row++) {
         host->categories[row] = kv_redis_categories_of(kv_redis_command_at(row));
     }
@@ -16,7 +15,6 @@ void kv_redis_host_init(struct kv_redis_host *host)
 void kv_redis_host_deinit(struct kv_redis_host *host)
 {
     kv_redis_forget_places(host);
-    kv_redis_logs_deinit(host->logs);
     for (size_t i = 0; i < KV_REDIS_SETTINGS_MAX; i++) {
         free(host->settings[i]);
     }

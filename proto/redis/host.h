@@ -1,4 +1,4 @@
-/* What the clients of redis of one process share: who they are, cursors, slow commands, settings
+/* What the clients of redis of one process share: who they are, cursors, settings
  * that redis has for a node. Any thread: the functions take the lock by themselves. */
 #ifndef KV_FRONT_REDIS_HOST_H
 #define KV_FRONT_REDIS_HOST_H
@@ -65,12 +65,12 @@ struct kv_redis_facts {
 
 /* The socket and the buffers of a client, when its thread last counted them. */
 struct kv_redis_usage {
-    _Atomic int fd;
-    _Atomic size_t input_bytes, input_free_bytes;
-    _Atomic size_t output_bytes; /* not sent yet */
-    _Atomic size_t output_room_bytes, output_peak_bytes;
-    _Atomic size_t queued_bytes; /* after MULTI */
-    _Atomic size_t total_bytes;
+    int fd;
+    size_t input_bytes, input_free_bytes;
+    size_t output_bytes; /* not sent yet */
+    size_t output_room_bytes, output_peak_bytes;
+    size_t queued_bytes; /* after MULTI */
+    size_t total_bytes;
 };
 
 /* Places in walks through keys or elements, which clients know by a number (cursors.c). */
@@ -133,7 +133,12 @@ struct kv_redis_host {
     struct kv_redis_map (*hold_map)(void *arg);
     void (*release_map)(const struct kv_redis_map *map);
     /* NULL: the clients have no sockets. */
-    const struct kv_redis_usage *(*usage)(const struct kv_redis_client *client);
+    struct kv_redis_usage (*usage)(const struct kv_redis_client *client);
+    /* On the client's thread, after its name has changed. May be NULL. */
+    void (*renamed)(struct kv_redis_client *client);
+    /* Answers SLOWLOG or COMMANDLOG. NULL, as are then the limits: there are no logs. */
+    void (*use_log)(struct kv_redis_call *call, struct kv_redis_log_use use);
+    struct kv_redis_log_limits logs[KV_REDIS_LOGS];
     /* Finds another user than that of a client, and borrows it for as long. */
     bool (*find_user)(const struct kv_redis_user *own, const char *name, struct kv_redis_user *ret);
     /* Whether the user's grants meet a need of keys or topics. */
@@ -162,7 +167,6 @@ struct kv_redis_host {
     struct kv_names topics[KV_REDIS_KINDS];
     struct kv_prefixes patterns; /* those topics, by their literal start */
     struct kv_redis_places places;
-    struct kv_redis_log logs[KV_REDIS_LOGS];
     struct kv_redis_denial denials[KV_REDIS_DENIALS_MAX]; /* a ring */
     uint64_t first_denial, next_denial;
     uint32_t categories[KV_REDIS_COMMANDS_MAX]; /* of each row, a bit each; constant */

@@ -32,10 +32,6 @@
 #define KV_REDIS_TURN_TOPICS 256u
 #define KV_REDIS_LEAVING_TOPICS 4096u /* cancelled at a time, after RESET or a close: 4 ms */
 #define KV_REDIS_TURN_PATTERN_BYTES (8 * KV_KIB)
-#define KV_REDIS_SLOW_MAX 128u            /* commands in SLOWLOG, as in redis at first */
-#define KV_REDIS_SLOW_US 10000            /* that took so long, as in redis at first */
-#define KV_REDIS_LOG_BYTES_MAX KV_MIB     /* of such a log: about 4,000 short commands */
-#define KV_REDIS_LARGE_BYTES KV_MIB       /* of a request or reply in COMMANDLOG, as in Valkey */
 #define KV_REDIS_FACTS_WAIT_MS 100u       /* then INFO shows older figures: the core is busy */
 #define KV_REDIS_COMMANDS_MAX 448u        /* rows of the table, which are counted one by one */
 #define KV_REDIS_ERROR_WORDS_MAX 32u      /* kinds of errors that INFO counts; kvd has fewer */

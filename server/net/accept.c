@@ -38,6 +38,7 @@ static struct kv_conn *new_conn(struct kv_net_port *port)
     kv_output_init(&conn->out, KV_CONNECTION_OUT_BYTES_MAX + 2 * KV_REPLY_FRAME_BYTES_MAX);
     kv_buf_init(&conn->waiting, WAITING_BYTES_MAX);
     kv_dlist_prepend(&thread->conns, &conn->link);
+    kv_client_init(conn);
     if (conn->protocol->open) {
         conn->protocol->open(conn);
     }

@@ -27,6 +27,7 @@ void kv_conn_free_if_done(struct kv_conn *conn)
     if (conn->closed && conn->n_requests == 0) {
         conn->protocol->deinit(conn);
         kv_usage_conn_deinit(conn);
+        kv_client_deinit(conn);
         kv_net_room_release(conn->room);
         kv_tls_peer_release(conn->tls.peer);
         free(conn);
@@ -84,6 +85,7 @@ void kv_conn_close(struct kv_conn *conn)
     if (conn->dirty) {
         remove_dirty(conn);
     }
+    kv_client_leave(conn);
     kv_share_leave(conn);
     kv_relief_leave(conn);
     kv_socket_close(conn);
@@ -122,12 +124,18 @@ void kv_conn_close_slow(struct kv_conn *conn)
 {
     kv_stats_add(&conn->thread->stats.too_slow, 1);
     if (kv_net_thread_may_log(conn->thread)) {
+        const struct kv_client_texts texts = kv_client_texts_of(conn);
+
         KV_LOG(WARN,
                "net",
                "client_too_slow",
-               "bytes=%zu nothing_taken_ms=%llu",
+               "bytes=%zu nothing_taken_ms=%llu from=%s protocol=%s name=\"%s\" user=\"%s\"",
                kv_conn_unread_bytes(conn),
-               (unsigned long long)(uv_now(conn->thread->loop) - conn->took_ms));
+               (unsigned long long)(uv_now(conn->thread->loop) - conn->took_ms),
+               conn->address,
+               conn->api->name,
+               texts.name,
+               texts.user);
     }
     kv_conn_close(conn);
 }
@@ -429,6 +437,7 @@ static bool may_read(const struct kv_conn *conn)
  */
 static void take_messages(struct kv_conn *conn)
 {
+    const uint64_t n_before = conn->thread->stats.requests;
     struct kv_error error;
 
     if (!kv_conn_is_decided(conn) && may_read(conn)) {
@@ -459,6 +468,7 @@ static void take_messages(struct kv_conn *conn)
             kv_relief_leave_place(conn);
         }
     }
+    kv_client_count_requests(conn, conn->thread->stats.requests - n_before);
     if (conn->in_start == conn->in.size) {
         conn->in_start = 0;
         kv_buf_clear(&conn->in);
@@ -569,6 +579,8 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
         return;
     }
     conn->read_ms = uv_now(conn->thread->loop);
+    atomic_store_explicit(&conn->client.read_ms, conn->read_ms, memory_order_relaxed);
+    conn->client.received_bytes += (size_t)n;
     kv_socket_received(conn, (size_t)n);
     if (conn->is_tls) {
         kv_records_receive(conn, kv_slice_of(buf->base, (size_t)n));

@@ -9,6 +9,7 @@
 #include "proto/frame.h"
 #include "raft/io/acceptor.h"
 #include "raft/io/wakeup.h"
+#include "server/net/activity/activity.h"
 #include "server/net/api.h"
 #include "server/net/auth/login.h"
 #include "server/net/decode.h"
@@ -70,10 +71,14 @@ struct kv_net_request {
     uint64_t id;
     struct kv_net_request *next_by_id; /* in its struct kv_id_table */
     uint64_t arrived_ns;
-    uint32_t held_bytes; /* in its connection's request_bytes; 0: it is not counted there */
+    uint64_t limited_ns;     /* that it has waited for permits before */
+    uint64_t answered_bytes; /* so far */
+    struct kv_trace *trace;  /* of its call, or NULL */
+    uint32_t held_bytes;     /* in its connection's request_bytes; 0: it is not counted there */
     uint16_t command;
     bool is_stream;
     bool is_subscription;
+    bool is_part;    /* of a call, which counts as the client's request */
     bool is_backlog; /* counted by overload.c */
     bool core_done;  /* core: the node has given its final answer */
     struct kv_request_usage usage;
@@ -152,6 +157,7 @@ struct kv_conn {
     bool is_outside; /* the address is outside of open-to */
     bool is_tls;
     const char *certificate_user; /* as in struct kv_tls_peer; "" without a verified certificate */
+    struct kv_client_record client;
     struct kv_conn_tls tls;
     struct kv_conn_login login;
     struct kv_conn_usage usage;
@@ -279,6 +285,7 @@ struct kv_net_thread {
     const struct kv_shard_table *shards;
     struct kv_thread_usage usage;
     struct kv_thread_overload overload;
+    struct kv_thread_activity activity;
     struct kv_calls_shared *calls; /* NULL until the first call */
 };
 
@@ -291,8 +298,9 @@ struct kv_server {
     /* Core: the server whose options.logins_of is this one. It gets the same node, and its answers
      * leave with those of this server. May be NULL. */
     struct kv_server *companion;
-    atomic_bool has_node;     /* core -> threads: requests are taken from the rings */
-    struct kv_logins *logins; /* its own, or those of options.logins_of */
+    atomic_bool has_node;         /* core -> threads: requests are taken from the rings */
+    struct kv_logins *logins;     /* its own, or those of options.logins_of */
+    struct kv_activity *activity; /* likewise */
     struct kv_net_thread *threads;
     unsigned n_threads;
     bool is_single;          /* one of them, on the core's loop */

@@ -15,6 +15,8 @@
 #include "common/status.h"
 #include "proto/kv.pb-c.h"
 
+enum { KV_COMMAND_NAME_BYTES = 48 };
+
 struct kv_conn;
 struct kv_net_answer;
 struct kv_net_request;
@@ -101,6 +103,11 @@ struct kv_protocol {
     size_t (*trim)(struct kv_conn *conn, size_t keep_bytes);
     /* Twice a second at least, while the connection is open. NULL: nothing is to be done. */
     void (*tick)(struct kv_conn *conn);
+    /* Before `answer`, of a slow request: replaces its name and size by those that the client
+     * knows. NULL: they are those of kv.proto. */
+    void (*name_command)(const struct kv_net_request *request,
+                         char name[KV_COMMAND_NAME_BYTES],
+                         uint64_t *ret_bytes);
 
     /* --- on the core --- */
     /* About what the answer takes. NULL, or SIZE_MAX: as much as the packed message. */

@@ -610,6 +610,8 @@ static struct kv_server *new_server(const struct kv_server_options *options)
         server->threads[i].wake.fd = -1;
         server->threads[i].dirty_end = &server->threads[i].dirty;
     }
+    server->activity =
+        options->logins_of ? options->logins_of->activity : kv_activity_new(options->config);
     uv_mutex_init(&server->lock);
     atomic_init(&server->status_version, 1);
     return server;
@@ -625,7 +627,7 @@ int kv_server_open(const struct kv_server_options *options,
     KV_ASSERT(options->n_threads <= KV_NET_THREADS_MAX);
     KV_ASSERT(!options->logins_of || (options->n_threads == 1 && !options->logins_of->companion));
     server = new_server(options);
-    if (!server || kv_apis_init(server) != 0) {
+    if (!server || !server->activity || kv_apis_init(server) != 0) {
         kv_server_free(server);
         return kv_error_set(ret_error, KV_NO_MEMORY, "no memory for the client side");
     }
@@ -758,6 +760,7 @@ void kv_server_free(struct kv_server *server)
     kv_apis_deinit(server);
     if (!server->options.logins_of) {
         kv_logins_close(server->logins);
+        kv_activity_free(server->activity);
     }
     kv_server_show_shards(server, NULL);
     kv_server_publish_shards(server, NULL);

@@ -85,6 +85,9 @@ int kv_server_on_question(struct kv_server *server,
                           struct kv_slice question,
                           struct kv_buf *answer) KV_MUST_CHECK;
 
+/* For kv_node_options; its argument is the server. */
+extern const struct kv_activity_ops kv_server_activity_ops;
+
 /* Core, before each turn of the node: with clients on its own loop, what they have asked. */
 void kv_server_gather(struct kv_server *server);
 /* Core: hands a changed directory, then the answers of this turn, to the threads. */

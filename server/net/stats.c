@@ -1,6 +1,7 @@
 #include "server/net/stats.h"
 
 #include "common/budget.h"
+#include "common/inline.h"
 #include "server/net/net_internal.h"
 
 #include <string.h>
@@ -24,21 +25,25 @@ const uint64_t kv_stats_bounds_ns[KV_STATS_BUCKETS] = {
     5000000000,
 };
 
-void kv_stats_took(struct kv_command_stats *of, uint64_t took_ns)
+KV_INLINE unsigned kv_stats_bucket(uint64_t took_ns)
 {
-    kv_stats_add(&of->count, 1);
-    kv_stats_add(&of->sum_ns, took_ns);
-    for (size_t i = 0; i < KV_STATS_BUCKETS; i++) {
-        if (took_ns <= kv_stats_bounds_ns[i]) {
-            kv_stats_add(&of->buckets[i], 1);
-            return;
-        }
+    unsigned bucket = 0;
+
+#pragma GCC unroll 16
+    for (; bucket < KV_STATS_BUCKETS && took_ns > kv_stats_bounds_ns[bucket]; bucket++) {
     }
+    return bucket;
 }
 
-void kv_stats_answered(struct kv_net_stats *stats, unsigned command, uint64_t took_ns)
+KV_INLINE void kv_stats_count(struct kv_command_stats *of, unsigned bucket, uint64_t took_ns)
 {
-    kv_stats_took(&stats->commands[command < KV_STATS_COMMANDS ? command : 0], took_ns);
+    kv_stats_add(&of->sum_ns, took_ns);
+    kv_stats_add(&of->buckets[bucket], 1);
+}
+
+KV_INLINE struct kv_command_stats *kv_stats_of_command(struct kv_net_stats *stats, unsigned command)
+{
+    return &stats->commands[command < KV_STATS_COMMANDS ? command : 0];
 }
 
 void kv_stats_code(struct kv_net_stats *stats, unsigned code)
@@ -53,10 +58,13 @@ static uint64_t get(const _Atomic uint64_t *counter)
 
 void kv_stats_sum_command(struct kv_stats_command_total *total, const struct kv_command_stats *of)
 {
-    total->count += get(&of->count);
+    total->count += get(&of->buckets[KV_STATS_BUCKETS]);
     total->sum_ns += get(&of->sum_ns);
     for (size_t k = 0; k < KV_STATS_BUCKETS; k++) {
-        total->buckets[k] += get(&of->buckets[k]);
+        const uint64_t n = get(&of->buckets[k]);
+
+        total->buckets[k] += n;
+        total->count += n;
     }
 }
 

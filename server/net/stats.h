@@ -13,13 +13,12 @@
  * number 0. */
 enum { KV_STATS_COMMANDS = 320, KV_STATS_CODES = 64, KV_STATS_BUCKETS = 14 };
 
-/* Upper bounds of the latency classes, in ns; what is slower is counted in the total alone. */
+/* Upper bounds of the latency classes, in ns. */
 extern const uint64_t kv_stats_bounds_ns[KV_STATS_BUCKETS];
 
 struct kv_command_stats {
-    _Atomic uint64_t count;
     _Atomic uint64_t sum_ns;
-    _Atomic uint64_t buckets[KV_STATS_BUCKETS];
+    _Atomic uint64_t buckets[KV_STATS_BUCKETS + 1]; /* the last: above all bounds */
 };
 
 struct kv_net_stats {
@@ -41,8 +40,10 @@ static inline void kv_stats_add(_Atomic uint64_t *counter, uint64_t n)
     atomic_store_explicit(
         counter, atomic_load_explicit(counter, memory_order_relaxed) + n, memory_order_relaxed);
 }
-void kv_stats_took(struct kv_command_stats *of, uint64_t took_ns);
-void kv_stats_answered(struct kv_net_stats *stats, unsigned command, uint64_t took_ns);
+/* Returns the class of a latency; KV_STATS_BUCKETS above the last bound. */
+unsigned kv_stats_bucket(uint64_t took_ns);
+void kv_stats_count(struct kv_command_stats *of, unsigned bucket, uint64_t took_ns);
+struct kv_command_stats *kv_stats_of_command(struct kv_net_stats *stats, unsigned command);
 void kv_stats_code(struct kv_net_stats *stats, unsigned code);
 
 /* A plain sum of several, for who shows them. */

@@ -148,10 +148,8 @@ static void leave_stalled_node(struct kv_conn *conn)
     }
 }
 
-static void take_answer(struct kv_net_thread *thread,
-                        struct kv_net_answers *answers,
-                        struct kv_net_answer *answer,
-                        uint64_t now_ns)
+static void
+take_answer(struct kv_net_answers *answers, struct kv_net_answer *answer, uint64_t now_ns)
 {
     struct kv_net_request *request = answer->request;
     struct kv_conn *conn = request->conn;
@@ -161,6 +159,7 @@ static void take_answer(struct kv_net_thread *thread,
     if (request->usage.is_followed) {
         kv_usage_answer(answer);
     }
+    kv_activity_note_answer(answer, now_ns);
     request->protocol->answer(conn, answer, bytes);
     if (answer->is_counted) {
         kv_conn_count_stream(conn, answer->size);
@@ -168,10 +167,6 @@ static void take_answer(struct kv_net_thread *thread,
     kv_shared_release(answer->shared);
     if (answer->large) {
         kv_net_large_done(conn, answer->large);
-    }
-    if (answer->final && request->protocol == conn->protocol) {
-        kv_stats_code(&thread->stats, answer->code);
-        kv_stats_answered(&thread->stats, request->command, now_ns - request->arrived_ns);
     }
     if (answer->final && answer->code == KV__CODE__NO_LEADER) {
         leave_stalled_node(conn);
@@ -221,6 +216,7 @@ static void take_answers(struct kv_net_thread *thread)
         struct kv_net_answers *answers = thread->taking;
 
         kv_login_refresh(thread);
+        kv_slow_refresh(thread);
         while (answers->n_taken < answers->n_answers) {
             struct kv_net_answer *answer = &answers->answers[answers->n_taken];
 
@@ -238,7 +234,7 @@ static void take_answers(struct kv_net_thread *thread)
             }
             thread->taken_bytes += copy_bytes_of(answer);
             answers->n_taken++;
-            take_answer(thread, answers, answer, now_ns);
+            take_answer(answers, answer, now_ns);
         }
         thread->taking = NULL;
         kv_net_answers_recycle(thread, answers);
@@ -360,6 +356,9 @@ void kv_net_thread_deliver(struct kv_net_thread *thread)
 static void check_time(struct kv_conn *conn)
 {
     kv_login_refresh(conn->thread);
+    if (atomic_load_explicit(&conn->client.is_killed, memory_order_relaxed)) {
+        kv_conn_close(conn);
+    }
     kv_conn_check_time(conn, uv_now(conn->thread->loop));
     if (conn->protocol->tick && kv_conn_is_open(conn)) {
         conn->protocol->tick(conn);
@@ -392,6 +391,7 @@ static void on_wake(void *arg)
     kv_net_thread_deliver(thread);
     if (atomic_exchange(&thread->is_tick_due, false)) {
         for_each(thread, check_time);
+        kv_activity_tick(thread);
     }
     if (atomic_load(&thread->leave) || atomic_load(&thread->stop)) {
         leave(thread);
@@ -438,6 +438,7 @@ static void on_timer(uv_timer_t *timer)
     bool is_fast;
 
     for_each(thread, check_time);
+    kv_activity_tick(thread);
     kv_relief_tick(thread);
     resume_ports(thread);
     is_fast = thread->is_hurried || thread->n_lingering > 0 || thread->stopping_ms > 0 ||
@@ -537,6 +538,7 @@ static int make_handles(struct kv_net_thread *thread)
     thread->prepare.data = thread->timer.data = thread->alarm.data = thread;
     kv_login_thread_start(thread);
     kv_usage_thread_start(thread);
+    kv_slow_tick(thread);
     if (kv_net_tls_start(thread) != 0 || open_ports(thread) != 0) {
         return KV_IO;
     }

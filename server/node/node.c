@@ -352,6 +352,7 @@ void kv_node_close(struct kv_node *node)
         kv_buf_deinit(&node->peers[i].replies);
         free(node->peers[i].reply_ids);
         free(node->peers[i].reply_sizes);
+        kv_buf_deinit(&node->peers[i].reply_times);
     }
     for (size_t i = 0; i < node->options.n_members; i++) {
         free((void *)(uintptr_t)node->options.members[i].peer_address);
@@ -536,6 +537,7 @@ void kv_node_turn(struct kv_node *node)
     node->again = false;
     node->flow.wake_ms = 0;
     kv_replica_status(node->replica, &node->replica_status);
+    kv_node_stamp_entries(node);
     if (!kv_node_memory_turn(node)) {
         return;
     }

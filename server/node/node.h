@@ -23,10 +23,12 @@
 #include "server/machine/machine.h"
 #include "server/node/flow/reason.h"
 #include "server/node/subscriptions/push.h"
+#include "server/node/work/times.h"
 
 #include <stdatomic.h>
 
 struct Kv__Vitals;
+struct kv_arena;
 struct kv_link_call;
 struct kv_node;
 struct kv_shard_table;
@@ -67,11 +69,13 @@ struct kv_listener {
     atomic_bool has_gone;    /* set by the submitter, on any thread: its long reads end */
 };
 
-/* Bytes for kv_node_ops.question of each connected peer. The submitter's memory. */
+/* Bytes for kv_node_ops.question of each connected peer. The submitter's memory, or the node's. */
 struct kv_op_question {
     struct kv_slice bytes;
     bool needs_one; /* the first answer that is not empty ends it */
     /* the node's own */
+    bool is_of_node;  /* of an Activity: it is freed with its op */
+    uint64_t only_id; /* not 0: no other peer is asked */
     bool lacks_answer;
     uint64_t awaited[KV_PEERS_MAX];
     size_t n_awaited;
@@ -172,6 +176,7 @@ struct kv_op {
     struct kv_node_long_read *long_read;
     struct kv_pieces *pieces; /* for `render`; NULL: it appends the whole answer */
     void *remote;             /* not NULL: it came from another node */
+    struct kv_op_times times; /* the submitter sets them to zero, and reads them afterwards */
 };
 
 /* When a read may be answered. */
@@ -230,6 +235,27 @@ struct kv_node_ops {
     int (*link_call)(void *arg, struct kv_link_call *call);
 };
 
+/* Who has sent a command, for a line of the log. Each text is escaped, and may be empty. */
+struct kv_sender {
+    char address[64], user[160], key[272];
+};
+
+/* What the node learns of its clients. Called on the core. */
+struct kv_activity_ops {
+    /* Does the changes of a valid Activity, and gives all rows that it selects, in any order and in
+     * the arena. asker: NULL for a peer. KV_NO_MEMORY. */
+    int (*fill)(void *arg,
+                const Kv__Activity *asked,
+                const struct kv_op *asker,
+                struct kv_arena *arena,
+                Kv__ActivityResult *result);
+    /* op: NULL unless a client of this node waits for the request. */
+    void (*describe)(void *arg,
+                     const Kv__Request *request,
+                     const struct kv_op *op,
+                     struct kv_sender *ret_sender);
+};
+
 struct kv_node_member {
     uint64_t id;
     const char *peer_address; /* host:port */
@@ -279,6 +305,8 @@ struct kv_node_options {
     uint64_t apply_pause_steps;  /* between two pauses within a request; 0: by time */
     const struct kv_node_ops *ops;
     void *arg;
+    const struct kv_activity_ops *activity_ops; /* may be NULL */
+    void *activity_arg;
 };
 
 /* Locks and recovers the data directory, starts consensus. Errors as of kv_meta_open and

@@ -58,10 +58,12 @@ bool kv_node_needs_index(const struct kv_node *node, const struct kv_op *op)
         request->command_case == KV__REQUEST__COMMAND_LINK_REPORT) {
         return true;
     }
-    /* The reports are about this node, and change nothing in the cluster. */
+    /* The reports are about nodes, change nothing in the cluster, and must work without a leader.
+     */
     if (request->identity == KV_IDENTITY_ADMINISTRATOR ||
         request->command_case == KV__REQUEST__COMMAND_AUTH_REPORT ||
         request->command_case == KV__REQUEST__COMMAND_USAGE_REPORT ||
+        request->command_case == KV__REQUEST__COMMAND_ACTIVITY ||
         !kv_command_needs(request, is_privileged, NULL)) {
         return false;
     }

@@ -4,6 +4,7 @@
 #include "common/reached.h"
 #include "server/machine/access/users.h"
 #include "server/node/node_internal.h"
+#include "server/node/questions/activity.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -220,6 +221,10 @@ KV_APART void kv_node_admin(struct kv_node *node, struct kv_op *op)
         return;
     case KV__REQUEST__COMMAND_USAGE_REPORT:
         answer_usage(node, op);
+        return;
+    /* unreached: see tests/integration/activity */
+    case KV__REQUEST__COMMAND_ACTIVITY:
+        kv_node_ask_activity(node, op);
         return;
     case KV__REQUEST__COMMAND_STATUS:
         answer_status(node, op);

@@ -1,11 +1,13 @@
 /* Applies committed entries in slices, and answers the writes that this node has proposed. */
 #include "common/assert.h"
 #include "common/inline.h"
+#include "common/math/min_max.h"
 #include "proto/entry.h"
 #include "proto/unpack.h"
 #include "server/machine/prefetch.h"
 #include "server/machine/store/memory.h"
 #include "server/node/node_internal.h"
+#include "server/node/work/work.h"
 
 enum {
     /* Of a request that are as much work as an element. */
@@ -67,6 +69,7 @@ static KV_APART void make_wait(struct kv_node *node, struct kv_op *op)
     if (before) {
         kv_node_fail(node, before, KV_OUTCOME_UNKNOWN, "another try of the same request waits");
     }
+    op->times.is_running = false;
     kv_node_move(node, op, KV_OP_WAITING);
     kv_node_extend_deadline(op);
     (void)kv_machine_tag_waiter(node->machine, op->request->session, op);
@@ -77,23 +80,26 @@ static KV_APART void make_wait(struct kv_node *node, struct kv_op *op)
 static bool
 find_proposal(struct kv_node *node, uint64_t index, uint64_t term, struct kv_proposal *ret_proposal)
 {
-    const struct kv_proposal *first = &node->proposals[node->proposals_first];
+    struct kv_proposal *first = &node->proposals[node->proposals_first];
 
     if (node->n_proposals == 0 || first->index > index) {
         return false;
     }
     KV_ASSERT(first->index == index && first->term == term);
+    if (first->times.committed == 0) {
+        first->times.committed = kv_ticks_of(node->busy.since_ns);
+    }
     *ret_proposal = *first;
     return true;
 }
 
-static KV_INLINE bool run(struct kv_node *node,
-                          const Kv__Request *request,
-                          size_t size,
-                          kv_machine_reply_fn fn,
-                          void *arg)
+/* op: NULL if nobody waits for the reply. */
+static KV_INLINE bool
+run(struct kv_node *node, const Kv__Request *request, size_t size, struct kv_op *op)
 {
     const bool may_change_table = kv_node_may_change_table(request);
+    struct reply_target target = {node, op};
+    uint64_t began_ns;
     bool is_done;
 
     /* A pop that may wait follows its client and the leader, which both can go during a pause. */
@@ -104,9 +110,14 @@ static KV_INLINE bool run(struct kv_node *node,
         kv_node_shards_begin_command(node);
         kv_pubsub_begin_command(node, request);
     }
-    kv_node_begin_command(node, request, size);
-    is_done = kv_machine_execute(node->machine, request, fn, arg);
+    kv_node_begin_command(node, op, request, size);
+    began_ns = node->busy.since_ns;
+    is_done = kv_machine_execute(node->machine, request, op ? on_reply : NULL, op ? &target : NULL);
     kv_node_end_command(node);
+    if (!op && node->busy.n_small == 0 && !kv_work_is_small(request, size)) {
+        kv_node_name_command(
+            node, request, NULL, node->busy.since_ns - kv_max_u64(began_ns, node->busy.began_ns));
+    }
     node->slice.op = NULL;
     if (may_change_table) {
         kv_pubsub_end_command(node);
@@ -123,7 +134,7 @@ static KV_APART void execute_unbounded(struct kv_node *node, struct kv_slice byt
 
     if (request) {
         /* unreached: a sound request is seldom larger than the arena */
-        run(node, kv_machine_expand(request, &node->arena), bytes.size, NULL, NULL);
+        run(node, kv_machine_expand(request, &node->arena), bytes.size, NULL);
         kv__request__free_unpacked(request, &kv_machine_allocator);
     }
 }
@@ -136,8 +147,6 @@ static bool execute(struct kv_node *node,
                     struct kv_slice bytes,
                     uint64_t term)
 {
-    struct reply_target target = {node, op};
-
     node->commands_applied++;
     node->slice.op = op;
     kv_node_allow_pauses(node);
@@ -149,7 +158,7 @@ static bool execute(struct kv_node *node,
         request = request ? kv_machine_expand(request, &node->arena) : NULL;
     }
     if (op && request) {
-        if (run(node, request, bytes.size, on_reply, &target)) {
+        if (run(node, request, bytes.size, op)) {
             return false;
         }
         if (term == node->led_term) {
@@ -161,7 +170,7 @@ static bool execute(struct kv_node *node,
     }
     if (!request) {
         execute_unbounded(node, bytes);
-    } else if (!run(node, request, bytes.size, NULL, NULL) && term != 0) {
+    } else if (!run(node, request, bytes.size, NULL) && term != 0) {
         /* Its client has left meanwhile. */
         kv_node_wait_left(node, request->session);
     }

@@ -3,6 +3,7 @@
  * any more says NOT_LEADER. */
 #include "common/assert.h"
 #include "common/budget.h"
+#include "common/inline.h"
 #include "common/math/min_max.h"
 #include "common/reached.h"
 #include "proto/frame.h"
@@ -66,6 +67,8 @@ static uint32_t left_ms(uint64_t deadline_ns, uint64_t now_ns)
 
 static void note_forwarded(struct kv_node *node, struct kv_op *op, uint64_t leader_id)
 {
+    op->times = (struct kv_op_times){.sent = kv_ticks_of(node->busy.since_ns),
+                                     .reason = node->flow.queue_reason};
     kv_node_move(node, op, KV_OP_FORWARDED);
     op->index = node->forward_next++;
     op->forwarded_to = leader_id;
@@ -218,20 +221,46 @@ static void finish_again(struct kv_node *node, struct kv_op *op, struct kv_slice
     }
 }
 
+/* A row of ForwardReply.times. */
+enum { TIME_POSITION, TIME_QUEUE, TIME_DISK, TIME_WORK, TIME_REASON, TIME_FIELDS };
+
+/* Stamps the op at this position as if its phases at the leader had been here. The time of the two
+ * messages counts for the quorum. */
+static void
+take_times(struct kv_op_times *times, const uint32_t *row, size_t position, uint32_t now)
+{
+    times->work = row[TIME_POSITION] == position ? row[TIME_WORK] : 0;
+    times->began = times->entry.committed = now - times->work;
+    times->sent += row[TIME_QUEUE];
+    times->entry.stored = times->sent + row[TIME_DISK];
+    times->has_entry = true;
+    if (times->reason == KV_QUEUE_BUSY && row[TIME_REASON] < KV_QUEUE_REASONS) {
+        times->reason = (enum kv_queue_reason)row[TIME_REASON];
+    }
+}
+
 static void
 receive_replies(struct kv_node *node, const Kv__ForwardReply *replies, struct kv_slice bulk)
 {
     size_t n = replies->n_ids < replies->n_sizes ? replies->n_ids : replies->n_sizes;
+    const uint32_t now = replies->n_times > 0 ? kv_ticks_of(kv_node_now_ns(node)) : 0;
+    size_t n_taken = 0; /* of the times */
 
     for (size_t i = 0; i < n && replies->sizes[i] <= bulk.size; i++) {
         struct kv_op *op = node->forwards[replies->ids[i] % KV_FORWARD_MAX];
 
+        if (n_taken + TIME_FIELDS <= replies->n_times && replies->times[n_taken] == i) {
+            n_taken += TIME_FIELDS;
+        }
         /* It may have been given up meanwhile. */
         if (op && op->index == replies->ids[i]) {
             const struct kv_slice packed = {bulk.data, replies->sizes[i]};
             const unsigned code = kv_reply_packed_code(packed);
             const enum kv_retry retry = kv_status_retry(-(int)code);
 
+            if (n_taken > 0) {
+                take_times(&op->times, &replies->times[n_taken - TIME_FIELDS], i, now);
+            }
             if (op->cls == KV_COMMAND_WRITE && (retry == KV_RETRY_OK || retry == KV_RETRY_NEVER)) {
                 node->logged_forward = kv_max_u64(node->logged_forward, op->index + 1);
             }
@@ -263,6 +292,7 @@ struct remote_op {
     struct kv_op op;
     struct remote_batch *batch;
     uint64_t forward_id;
+    uint64_t arrived_ns;
 };
 
 /* last: the bytes of the last reply, if the peer's buffer lacks them. */
@@ -278,6 +308,8 @@ static void flush_peer(struct kv_node *node, struct kv_node_peer *peer, struct k
     replies.n_ids = replies.n_sizes = peer->n_replies;
     replies.ids = peer->reply_ids;
     replies.sizes = peer->reply_sizes;
+    replies.times = (void *)peer->reply_times.data;
+    replies.n_times = peer->reply_times.size / sizeof *replies.times;
     message.body_case = KV__PEER_MESSAGE__BODY_FORWARD_REPLY;
     message.forward_reply = &replies;
     /* When the connection is gone, the follower has told its clients so by itself. */
@@ -285,6 +317,7 @@ static void flush_peer(struct kv_node *node, struct kv_node_peer *peer, struct k
         node->replica, peer->id, KV_NET_ORDERED, &message, bulk, last.size > 0 ? 2 : 1);
     peer->n_replies = 0;
     kv_buf_clear(&peer->replies);
+    kv_buf_clear(&peer->reply_times);
 }
 
 void kv_node_flush_replies(struct kv_node *node)
@@ -355,11 +388,44 @@ static bool has_reply_room(struct kv_node_peer *peer)
     return peer->reply_ids && peer->reply_sizes;
 }
 
-static void
-add_reply(struct kv_node *node, uint64_t to_id, uint64_t forward_id, struct kv_slice reply)
+/* Without memory the follower counts all the time for the quorum. */
+static KV_APART void
+add_times(struct kv_node *node, struct kv_node_peer *peer, const struct remote_op *remote)
 {
-    struct kv_node_peer *peer = kv_node_peer(node, to_id);
+    const struct kv_phases phases =
+        kv_op_phases(&remote->op.times, remote->arrived_ns, kv_node_now_ns(node));
+    const uint32_t row[TIME_FIELDS] = {[TIME_POSITION] = (uint32_t)peer->n_replies,
+                                       [TIME_QUEUE] = kv_ticks_of(phases.ns[KV_PHASE_QUEUE]),
+                                       [TIME_DISK] = kv_ticks_of(phases.ns[KV_PHASE_DISK]),
+                                       [TIME_WORK] = remote->op.times.work,
+                                       [TIME_REASON] = phases.reason};
 
+    peer->timed_sent = remote->op.times.sent;
+    if (peer->machine_version >= KV_SINCE_ACTIVITY) {
+        (void)!kv_buf_append(&peer->reply_times, row, sizeof row);
+    }
+}
+
+/* The writes of one entry share a row, and those that were quick need none. */
+static bool needs_times(const struct kv_node *node,
+                        const struct kv_node_peer *peer,
+                        const struct remote_op *remote)
+{
+    enum { QUICK_NS = 3000000, QUICK_WORK_TICKS = 50 };
+
+    if (remote->op.times.work > QUICK_WORK_TICKS) {
+        return true;
+    }
+    return peer->reply_times.size > 0 ? remote->op.times.sent != peer->timed_sent
+                                      : node->busy.since_ns > remote->arrived_ns + QUICK_NS;
+}
+
+/* peer: NULL if it is none any more. */
+static void add_reply(struct kv_node *node,
+                      struct kv_node_peer *peer,
+                      uint64_t forward_id,
+                      struct kv_slice reply)
+{
     /* Nobody is there for it, or it is lost as the connection may be. */
     if (!peer || !has_reply_room(peer)) {
         return;
@@ -376,8 +442,12 @@ add_reply(struct kv_node *node, uint64_t to_id, uint64_t forward_id, struct kv_s
 void kv_node_remote_reply(struct kv_node *node, struct kv_op *op, struct kv_slice reply)
 {
     struct remote_op *remote = op->remote;
+    struct kv_node_peer *peer = kv_node_peer(node, remote->batch->from_id);
 
-    add_reply(node, remote->batch->from_id, remote->forward_id, reply);
+    if (peer && needs_times(node, peer, remote) && has_reply_room(peer)) {
+        add_times(node, peer, remote);
+    }
+    add_reply(node, peer, remote->forward_id, reply);
     kv_node_remote_end(node, op);
 }
 
@@ -394,7 +464,7 @@ static void refuse_remote(struct kv_node *node, uint64_t from_id, uint64_t forwa
     size = kv__reply__get_packed_size(&reply);
     KV_ASSERT(size <= sizeof packed);
     kv__reply__pack(&reply, packed);
-    add_reply(node, from_id, forward_id, kv_slice_of(packed, size));
+    add_reply(node, kv_node_peer(node, from_id), forward_id, kv_slice_of(packed, size));
 }
 
 /* The leader cannot slow the client of another node. */
@@ -527,7 +597,8 @@ static bool submit_remote(struct kv_node *node,
     remote->forward_id = forward_id;
     remote->op.cls =
         remote->op.is_packed ? KV_COMMAND_WRITE : kv_command_classify(remote->op.request);
-    remote->op.deadline_ns = kv_node_now_ns(node) + (uint64_t)deadline_ms * 1000000;
+    remote->arrived_ns = kv_node_now_ns(node);
+    remote->op.deadline_ns = remote->arrived_ns + (uint64_t)deadline_ms * 1000000;
     /* The decoding has taken about as long as the entry's compression will. */
     remote->op.skips_turn = bytes.size > KV_MIB;
     batch->n_left++;

@@ -26,6 +26,7 @@ struct kv_proposal {
     uint64_t index;
     uint64_t term;
     uint64_t proposed_ms;
+    struct kv_entry_times times;
     struct kv_op **slots;
     uint32_t n_slots;
     bool is_of_time; /* without commands, but for renewals */
@@ -105,6 +106,13 @@ struct kv_busy {
     const char *cause; /* of that */
     unsigned command;  /* that has run since the last look; 0: none */
     unsigned n_small;  /* as many small ones have */
+    uint64_t named_ns; /* that kv_node.named has taken of this turn; 0: no command is named */
+};
+
+/* The longest command of a turn, if it was long. */
+struct kv_named_command {
+    unsigned command;
+    struct kv_sender sender;
 };
 
 struct kv_node_peer {
@@ -118,6 +126,8 @@ struct kv_node_peer {
     uint64_t *reply_ids;
     uint32_t *reply_sizes;
     size_t n_replies;
+    struct kv_buf reply_times; /* ForwardReply.times */
+    uint32_t timed_sent;       /* `sent` of the op that the last of these is of */
 };
 
 /* Requests that a trial has let pass: a row of AuthReport or ShardReport. */
@@ -316,6 +326,7 @@ struct kv_node {
     uint64_t turn_ns_max;
     struct kv_node_turns turns;
     struct kv_busy busy;
+    struct kv_named_command named;
     struct kv_slow_log slow_log;
     struct kv_node_reads reads;
     bool has_caught_up; /* as in struct kv_node_status */
@@ -338,9 +349,18 @@ void kv_node_begin_turn(struct kv_node *node);
 void kv_node_end_turn(struct kv_node *node);
 /* The time since the last call was spent on this; static. */
 void kv_node_spent(struct kv_node *node, const char *cause);
-/* Around each command that the machine runs; size: of the request, which may be gone at the end. */
-void kv_node_begin_command(struct kv_node *node, const Kv__Request *request, size_t size);
+/* Around each command that the machine runs. size: of the request. The request and its op, which
+ * may be NULL, may be gone at the end. */
+void kv_node_begin_command(struct kv_node *node,
+                           struct kv_op *op,
+                           const Kv__Request *request,
+                           size_t size);
 void kv_node_end_command(struct kv_node *node);
+/* Notes that a command has just run for so long, for the line of a slow turn. op may be NULL. */
+void kv_node_name_command(struct kv_node *node,
+                          const Kv__Request *request,
+                          const struct kv_op *op,
+                          uint64_t took_ns);
 
 /* node_op.c */
 void kv_node_move(struct kv_node *node, struct kv_op *op, enum kv_op_state state);

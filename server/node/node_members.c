@@ -31,6 +31,8 @@ void kv_node_peer_added(void *arg, uint64_t peer_id)
     peer->n_replies = 0;
     kv_buf_deinit(&peer->replies);
     kv_buf_init(&peer->replies, KV_PEER_MESSAGE_BYTES_MAX);
+    kv_buf_deinit(&peer->reply_times);
+    kv_buf_init(&peer->reply_times, KV_PEER_MESSAGE_BYTES_MAX);
 }
 
 void kv_node_peer_removed(void *arg, uint64_t peer_id)

@@ -72,6 +72,7 @@ struct kv_op *kv_node_log_noops(struct kv_node *node, const struct kv_op *op)
         KV_REACHED("noop-logged");
         kv_dlist_remove(noops, &first->in_listener);
         first->is_noop = false;
+        first->times = (struct kv_op_times){};
         kv_node_queue_write(node, first);
         node->again = true;
     }
@@ -93,7 +94,7 @@ struct kv_op *kv_node_serve_noop(struct kv_node *node, struct kv_op *op)
 
     /* Reads can pass each other, and an earlier no-op may yet find its key. */
     if (op->listener->noops.first == &op->in_listener && may_answer_here(node)) {
-        kv_node_begin_command(node, op->request, op->bytes.size);
+        kv_node_begin_command(node, op, op->request, op->bytes.size);
         is_answered =
             kv_machine_answer_noop(node->machine, op->request, op->time_ms, on_reply, target);
         kv_node_end_command(node);

@@ -120,6 +120,7 @@ void kv_node_await_reader(struct kv_node *node, struct kv_op *op)
 {
     struct kv_listener *listener = op->listener;
 
+    kv_op_times_wait(&op->times, KV_QUEUE_UNREAD);
     kv_node_move(node, op, KV_OP_UNREAD);
     kv_dlist_append(&listener->unread, &op->in_listener);
 }
@@ -153,7 +154,7 @@ KV_INLINE void kv_node_forget_places(struct kv_node *node, struct kv_op *op)
         kv_relay_forget(node, op);
     }
     if (op->state == KV_OP_QUESTION) {
-        kv_node_forget_answers(op->question);
+        kv_node_forget_question(op);
     }
     if (op->state == KV_OP_PROGRESS || op->state == KV_OP_PROGRESS_HELD) {
         op->listener->progress = NULL;
@@ -165,6 +166,7 @@ KV_INLINE void kv_node_forget_places(struct kv_node *node, struct kv_op *op)
 
             if (proposal->index == op->index) {
                 proposal->slots[op->slot] = NULL;
+                op->times.entry = proposal->times;
                 return;
             }
         }
@@ -174,6 +176,9 @@ KV_INLINE void kv_node_forget_places(struct kv_node *node, struct kv_op *op)
 KV_INLINE void kv_node_release(struct kv_node *node, struct kv_op *op)
 {
     KV_ASSERT(op != node->slice.op);
+    if (op->times.is_running) {
+        kv_node_end_work(node, op);
+    }
     if (op->listener && op->listener->last_stamped == op) {
         op->listener->last_stamped = NULL;
     }
@@ -434,6 +439,9 @@ static void fail_unserved(struct kv_node *node, struct kv_op *op)
 /* Says what is known of an op whose time is over, or whose client has gone. */
 static void give_up(struct kv_node *node, struct kv_op *op)
 {
+    if (op->times.sent == 0) {
+        op->times.reason = node->flow.queue_reason;
+    }
     kv_node_leave_wait(node, op);
     switch ((enum kv_op_state)op->state) {
     case KV_OP_PROPOSED:

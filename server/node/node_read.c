@@ -3,6 +3,7 @@
 #include "common/assert.h"
 #include "common/budget.h"
 #include "common/inline.h"
+#include "common/math/min_max.h"
 #include "common/reached.h"
 #include "proto/pack.h"
 #include "server/machine/prefetch.h"
@@ -57,6 +58,8 @@ static bool open_stream(struct kv_node *node, struct kv_op *op)
         return false;
     }
     kv_budget_charge(KV_BUDGET_CONNECTIONS, (int64_t)size);
+    op->times.began = op->times.began ? op->times.began : kv_ticks_of(node->busy.since_ns);
+    op->times.is_running = false;
     return true;
 }
 
@@ -169,6 +172,7 @@ static KV_INLINE bool may_answer(struct kv_node *node, struct kv_op *op)
     switch (op->cls == KV_COMMAND_READ || op->is_noop ? room_for_read(node, op) : KV_REPLY_NOW) {
     case KV_REPLY_NEXT_TURN:
         if (op->state != KV_OP_LATER) {
+            kv_op_times_wait(&op->times, KV_QUEUE_BUSY);
             kv_node_move(node, op, KV_OP_LATER);
         }
         node->again = true;
@@ -254,7 +258,7 @@ KV_INLINE void kv_node_serve_read(struct kv_node *node, struct kv_op *op)
         kv_node_move(node, op, KV_OP_STREAM);
         return;
     }
-    kv_node_begin_command(node, op->request, op->bytes.size);
+    kv_node_begin_command(node, op, op->request, op->bytes.size);
     kv_machine_set_read_time(node->machine, op->time_ms);
     is_read = kv_node_read_short(node, op, on_read_reply, target);
     kv_machine_set_read_time(node->machine, 0);
@@ -272,6 +276,7 @@ static void on_index(struct kv_read *read, int status)
     struct kv_node *node = batch->node;
     struct kv_op *op = node->lists[KV_OP_ASKED].first;
     const int64_t time_ms = status == 0 ? kv_replica_read_time_ms(node->replica) : 0;
+    const uint32_t now = status == 0 ? kv_ticks_of(kv_node_now_ns(node)) : 0;
 
     /* op->index holds the batch's number until the index is known. The numbers ascend. */
     while (op && op->index <= batch->number) {
@@ -286,6 +291,7 @@ static void on_index(struct kv_read *read, int status)
 
             op->index = status == 0 ? read->index : 0;
             op->time_ms = time_ms;
+            op->times.entry.committed = now;
             kv_node_move(node, op, goes_on ? KV_OP_INDEXED : KV_OP_READ);
         }
         op = next;
@@ -299,6 +305,9 @@ static void on_index(struct kv_read *read, int status)
 
 void kv_node_start_reads(struct kv_node *node)
 {
+    /* The gate delays only writes. */
+    const enum kv_queue_reason reason =
+        node->flow.queue_reason < KV_QUEUE_FLOW ? node->flow.queue_reason : KV_QUEUE_BUSY;
     struct kv_read_batch *batch;
 
     if (node->replica_status.stall.blocks_reads) {
@@ -326,6 +335,8 @@ void kv_node_start_reads(struct kv_node *node)
         struct kv_op *op = node->lists[KV_OP_READ].first;
 
         op->index = batch->number;
+        op->times.sent = kv_ticks_of(node->busy.since_ns);
+        op->times.reason = reason;
         kv_node_move(node, op, KV_OP_ASKED);
     }
 }
@@ -454,6 +465,21 @@ static void end_count(struct kv_node *node, struct kv_op *op)
     kv_node_finish(node, op, &reply);
 }
 
+static int run_piece(struct kv_node *node,
+                     struct kv_op *op,
+                     const Kv__Range *range,
+                     struct piece_target *target,
+                     struct kv_error *ret_error)
+{
+    const size_t bytes = target ? kv_min_u64(op->credit, KV_STREAM_PIECE_BYTES) : 0;
+    const uint64_t began_ns = kv_node_now_ns(node);
+    const int status = kv_machine_range_piece(
+        node->machine, range, op->stream, bytes, target ? on_piece : on_counted, target, ret_error);
+
+    kv_op_times_add_work(&op->times, began_ns, kv_node_now_ns(node));
+    return status;
+}
+
 /* True when there is more to count. */
 static bool serve_count(struct kv_node *node, struct kv_op *op)
 {
@@ -469,7 +495,7 @@ static bool serve_count(struct kv_node *node, struct kv_op *op)
     } else {
         range = *op->request->range;
     }
-    status = kv_machine_range_piece(node->machine, &range, op->stream, 0, on_counted, NULL, &error);
+    status = run_piece(node, op, &range, NULL, &error);
     if (status == KV_COMPACTED && range.at_revision == 0) {
         /* What was now is history, of which little is kept: once more, in fewer pieces. */
         /* unreached: a count is seldom overtaken by the end of history */
@@ -497,7 +523,6 @@ static bool serve_stream(struct kv_node *node, struct kv_op *op)
     }
     for (int i = 0; i < STREAM_PIECES_PER_TURN; i++) {
         struct piece_target target = {node, op, 0, false};
-        size_t bytes = op->credit < KV_STREAM_PIECE_BYTES ? op->credit : KV_STREAM_PIECE_BYTES;
         struct kv_error error;
         enum kv_reply_room room;
         int status;
@@ -510,8 +535,7 @@ static bool serve_stream(struct kv_node *node, struct kv_op *op)
         if (room != KV_REPLY_NOW) {
             return room == KV_REPLY_NEXT_TURN;
         }
-        status = kv_machine_range_piece(
-            node->machine, op->request->range, op->stream, bytes, on_piece, &target, &error);
+        status = run_piece(node, op, op->request->range, &target, &error);
         op->credit -= target.taken < op->credit ? target.taken : op->credit;
         if (status < 0) {
             kv_node_fail(node, op, status, "%s", error.message);

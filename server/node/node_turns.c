@@ -11,7 +11,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum { SMALL_TOGETHER = 16, LOG_INTERVAL_MS = 1000 };
+enum { SMALL_TOGETHER = 16, LOG_INTERVAL_MS = 1000, NAMED_NS_MIN = 1000000 };
 
 /* 2 ms is what no operation is meant to exceed. */
 const uint64_t kv_turn_bounds_ns[KV_TURN_BUCKETS] = {
@@ -50,12 +50,19 @@ void kv_node_spent(struct kv_node *node, const char *cause)
     busy->n_small = 0;
 }
 
-KV_INLINE void kv_node_begin_command(struct kv_node *node, const Kv__Request *request, size_t size)
+KV_INLINE void kv_node_begin_command(struct kv_node *node,
+                                     struct kv_op *op,
+                                     const Kv__Request *request,
+                                     size_t size)
 {
     const bool small = kv_work_is_small(request, size);
 
     if (!small) {
         kv_node_spent(node, "other");
+    }
+    if (op) {
+        op->times.began = kv_ticks_of(node->busy.since_ns);
+        op->times.is_running = !small;
     }
     node->busy.command = (unsigned)request->command_case;
     node->busy.n_small = small ? node->busy.n_small + 1 : SMALL_TOGETHER;
@@ -65,6 +72,24 @@ void kv_node_end_command(struct kv_node *node)
 {
     if (node->busy.n_small >= SMALL_TOGETHER) {
         kv_node_spent(node, "other");
+    }
+}
+
+void kv_node_name_command(struct kv_node *node,
+                          const Kv__Request *request,
+                          const struct kv_op *op,
+                          uint64_t took_ns)
+{
+    const struct kv_activity_ops *ops = node->options.activity_ops;
+
+    /* unreached: the simulator has no clients to describe, see tests/integration/activity */
+    if (ops && took_ns >= NAMED_NS_MIN && took_ns > node->busy.named_ns) {
+        node->busy.named_ns = took_ns;
+        node->named.command = (unsigned)request->command_case;
+        ops->describe(node->options.activity_arg,
+                      request,
+                      op && !op->remote && !op->is_report ? op : NULL,
+                      &node->named.sender);
     }
 }
 
@@ -91,6 +116,27 @@ static struct kv_slow_turns *row_of(struct kv_node_turns *turns, const char *cau
     return &turns->slow[i];
 }
 
+static void log_slow(const struct kv_node *node, uint64_t spent_ns)
+{
+    static const struct kv_named_command none;
+    const struct kv_named_command *named = node->busy.named_ns > 0 ? &node->named : &none;
+
+    KV_LOG(WARN,
+           "node",
+           "slow_turn",
+           "ms=%" PRIu64 " cause=%s cause_ms=%" PRIu64 " more_since_last_line=%u request=%s "
+           "request_ms=%" PRIu64 " from=\"%s\" user=\"%s\" key=\"%s\"",
+           spent_ns / 1000000,
+           node->busy.cause,
+           node->busy.longest_ns / 1000000,
+           node->slow_log.n_skipped,
+           name_of(named->command),
+           node->busy.named_ns / 1000000,
+           named->sender.address,
+           named->sender.user,
+           named->sender.key);
+}
+
 static void note_slow(struct kv_node *node, uint64_t spent_ns)
 {
     struct kv_slow_turns *row = row_of(&node->turns, node->busy.cause);
@@ -103,14 +149,7 @@ static void note_slow(struct kv_node *node, uint64_t spent_ns)
         node->slow_log.n_skipped++;
         return;
     }
-    KV_LOG(WARN,
-           "node",
-           "slow_turn",
-           "ms=%" PRIu64 " cause=%s cause_ms=%" PRIu64 " more_since_last_line=%u",
-           spent_ns / 1000000,
-           node->busy.cause,
-           node->busy.longest_ns / 1000000,
-           node->slow_log.n_skipped);
+    log_slow(node, spent_ns);
     node->slow_log.at_ms = now_ms;
     node->slow_log.took_ns = spent_ns;
     node->slow_log.n_skipped = 0;

@@ -107,9 +107,14 @@ static uint8_t *encode_batch(struct kv_node *node, const struct batch *batch, si
     return data;
 }
 
-static void
-fill_proposal(struct kv_node *node, const struct batch *batch, struct kv_proposal *proposal)
+static void fill_proposal(struct kv_node *node,
+                          const struct batch *batch,
+                          struct kv_proposal *proposal,
+                          uint64_t now_ns)
 {
+    const struct kv_op_times times = {
+        .sent = kv_ticks_of(now_ns), .reason = node->flow.queue_reason, .has_entry = true};
+
     for (uint32_t i = 0; i < proposal->n_slots; i++) {
         struct kv_op *op = node->lists[i < batch->n_renewals ? KV_OP_RENEWAL : batch->from].first;
 
@@ -117,6 +122,7 @@ fill_proposal(struct kv_node *node, const struct batch *batch, struct kv_proposa
         kv_node_move(node, op, KV_OP_PROPOSED);
         op->index = proposal->index;
         op->slot = i;
+        op->times = times;
     }
 }
 
@@ -141,7 +147,7 @@ static bool propose_entry(struct kv_node *node,
         kv_flow_charge(
             &node->flow, kv_flow_views(node), kv_flow_cost(batch->bytes, batch->elements), now_ns);
     }
-    fill_proposal(node, batch, proposal);
+    fill_proposal(node, batch, proposal, now_ns);
     /* Other entries can follow each other without end, and must not prolong a wait. */
     if (batch->from == KV_OP_QUEUED) {
         node->flow.pace.index = proposal->index;

@@ -65,9 +65,8 @@ static const char *local_address(const struct kv_redis_client *client,
  * (argv-mem), and its output is one queue (oll) without a fixed part (obl). */
 static int append_client(struct kv_buf *to, struct kv_redis_client *client, uint64_t now_ns)
 {
-    static const struct kv_redis_usage no_usage = {.fd = -1};
-    const struct kv_redis_usage *usage =
-        client->host->usage ? client->host->usage(client) : &no_usage;
+    const struct kv_redis_usage usage =
+        client->host->usage ? client->host->usage(client) : (struct kv_redis_usage){.fd = -1};
     char local[LOCAL_ADDRESS_BYTES], flags[sizeof FLAGS];
     const struct kv_redis_command *last = client->shown;
     char *line = (char *)kv_buf_reserve(to, LINE_BYTES_MAX);
@@ -85,7 +84,7 @@ static int append_client(struct kv_buf *to, struct kv_redis_client *client, uint
                     (unsigned long long)client->id,
                     client->address,
                     local_address(client, local),
-                    usage->fd,
+                    usage.fd,
                     client->name,
                     seconds_since(client->opened_ns, now_ns),
                     seconds_since(client->spoke_ns, now_ns),
@@ -95,15 +94,15 @@ static int append_client(struct kv_buf *to, struct kv_redis_client *client, uint
                     client->n_of_kind[KV_REDIS_PATTERN],
                     client->n_of_kind[KV_REDIS_SHARD],
                     atomic_load(&client->in_multi) ? (int)client->n_queued : -1,
-                    usage->input_bytes,
-                    usage->input_free_bytes,
-                    usage->queued_bytes,
-                    usage->output_room_bytes,
-                    usage->output_peak_bytes,
-                    usage->output_bytes > 0,
-                    usage->output_bytes,
-                    usage->total_bytes,
-                    usage->output_bytes > 0 ? "rw" : "r",
+                    usage.input_bytes,
+                    usage.input_free_bytes,
+                    usage.queued_bytes,
+                    usage.output_room_bytes,
+                    usage.output_peak_bytes,
+                    usage.output_bytes > 0,
+                    usage.output_bytes,
+                    usage.total_bytes,
+                    usage.output_bytes > 0 ? "rw" : "r",
                     last ? last->name : "NULL",
                     client->user_name,
                     is_tracking(client) ? (long long)client->tracking.target_id : -1,

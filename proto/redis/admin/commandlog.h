@@ -1,13 +1,9 @@
-/* SLOWLOG and COMMANDLOG: the newest commands that were slow or large. Any thread. */
+/* SLOWLOG and COMMANDLOG. The logs belong to who opens the port (struct kv_redis_host). */
 #ifndef KV_FRONT_REDIS_COMMANDLOG_H
 #define KV_FRONT_REDIS_COMMANDLOG_H
 
-#include "common/bytes.h"
-#include "common/list.h"
-
 #include <stdatomic.h>
-
-struct kv_redis_call;
+#include <stdint.h>
 
 enum kv_redis_log_kind {
     KV_REDIS_LOG_SLOW,
@@ -16,18 +12,15 @@ enum kv_redis_log_kind {
     KV_REDIS_LOGS
 };
 
-struct kv_redis_log {
-    _Atomic int64_t threshold; /* microseconds or bytes; below 0: nothing is logged */
-    _Atomic int64_t n_max;
-    /* Under the host's lock. */
-    struct kv_dlist entries; /* the oldest first */
-    int64_t n, next_id;
-    size_t bytes; /* at most KV_REDIS_LOG_BYTES_MAX; charged to the connections */
+/* The parameters of CONFIG for one log. */
+struct kv_redis_log_limits {
+    _Atomic int64_t *threshold, *n_max;
 };
 
-void kv_redis_logs_init(struct kv_redis_log logs[KV_REDIS_LOGS]);
-void kv_redis_logs_deinit(struct kv_redis_log logs[KV_REDIS_LOGS]);
-/* Copies an answered command into each log whose threshold it reaches. On its client's thread. */
-void kv_redis_logs_note(const struct kv_redis_call *call, uint64_t duration_us, size_t reply_bytes);
+struct kv_redis_log_use {
+    enum kv_redis_log_kind kind;
+    enum { KV_REDIS_LOG_GET, KV_REDIS_LOG_LEN, KV_REDIS_LOG_RESET } action;
+    int64_t n; /* of GET; -1: all */
+};
 
 #endif

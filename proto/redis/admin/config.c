@@ -237,15 +237,15 @@ static char *cluster_name(enum kind kind)
 static _Atomic int64_t *live_number(struct kv_redis_host *host, enum kind kind)
 {
     _Atomic int64_t *const numbers[PORT + 1] = {
-        [SLOWER_THAN] = &host->logs[KV_REDIS_LOG_SLOW].threshold,
-        [REQUEST_ABOVE] = &host->logs[KV_REDIS_LOG_REQUESTS].threshold,
-        [REPLY_ABOVE] = &host->logs[KV_REDIS_LOG_REPLIES].threshold,
+        [SLOWER_THAN] = host->logs[KV_REDIS_LOG_SLOW].threshold,
+        [REQUEST_ABOVE] = host->logs[KV_REDIS_LOG_REQUESTS].threshold,
+        [REPLY_ABOVE] = host->logs[KV_REDIS_LOG_REPLIES].threshold,
         [SPIKE] = &host->stats.spike_ms,
         [TRACKED_KEYS] = &host->tracked_keys_max,
         [TRIM_STEP] = &host->trim_step,
-        [SLOW_LENGTH] = &host->logs[KV_REDIS_LOG_SLOW].n_max,
-        [REQUESTS_LENGTH] = &host->logs[KV_REDIS_LOG_REQUESTS].n_max,
-        [REPLIES_LENGTH] = &host->logs[KV_REDIS_LOG_REPLIES].n_max,
+        [SLOW_LENGTH] = host->logs[KV_REDIS_LOG_SLOW].n_max,
+        [REQUESTS_LENGTH] = host->logs[KV_REDIS_LOG_REQUESTS].n_max,
+        [REPLIES_LENGTH] = host->logs[KV_REDIS_LOG_REPLIES].n_max,
     };
 
     return numbers[kind];

@@ -93,7 +93,8 @@ static struct census count_clients(struct kv_redis_host *host)
 
     host->lock(host->arg);
     KV_DLIST_FOR_EACH (client, &host->clients, struct kv_redis_client, link) {
-        const struct kv_redis_usage *usage = host->usage ? host->usage(client) : NULL;
+        const struct kv_redis_usage usage =
+            host->usage ? host->usage(client) : (struct kv_redis_usage){};
 
         if (client->is_killed) {
             continue;
@@ -102,11 +103,9 @@ static struct census count_clients(struct kv_redis_host *host)
         all.n_subscribed += client->n_topics > 0;
         all.n_blocked += client->is_blocked || client->is_paused;
         all.n_tracking += client->tracking.mode != KV_REDIS_TRACKS_NOTHING;
-        if (usage) {
-            all.bytes += usage->total_bytes;
-            all.most_input_bytes = kv_max_u64(all.most_input_bytes, usage->input_bytes);
-            all.most_output_bytes = kv_max_u64(all.most_output_bytes, usage->output_bytes);
-        }
+        all.bytes += usage.total_bytes;
+        all.most_input_bytes = kv_max_u64(all.most_input_bytes, usage.input_bytes);
+        all.most_output_bytes = kv_max_u64(all.most_output_bytes, usage.output_bytes);
     }
     host->unlock(host->arg);
     return all;

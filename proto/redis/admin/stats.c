@@ -96,7 +96,6 @@ static void count_call(_Atomic uint64_t *counts, uint64_t us)
 static void count_answer(struct kv_redis_tally *tally,
                          const struct kv_redis_call *call,
                          bool is_error,
-                         size_t answer_bytes,
                          uint64_t duration_ns)
 {
     const int64_t spike_ms = call->host->stats.spike_ms;
@@ -111,7 +110,6 @@ static void count_answer(struct kv_redis_tally *tally,
     add(&counts[call->has_run ? KV_REDIS_FAILED : KV_REDIS_REJECTED], is_error);
     if (call->has_run) {
         count_call(counts, duration_ns / 1000);
-        kv_redis_logs_note(call, duration_ns / 1000, answer_bytes);
     }
     /* The time of a transaction is that of its EXEC. */
     for (uint32_t i = 0; i < call->n_parts; i++) {
@@ -128,7 +126,7 @@ static KV_APART void add_error(struct kv_redis_tally *tally,
                                uint64_t duration_ns)
 {
     count_error(call->host, answer);
-    count_answer(tally, call, true, answer.size, duration_ns);
+    count_answer(tally, call, true, duration_ns);
 }
 
 KV_FLAT void kv_redis_tally_add(struct kv_redis_tally *tally,
@@ -139,16 +137,15 @@ KV_FLAT void kv_redis_tally_add(struct kv_redis_tally *tally,
     if (answer.size > 0 && answer.data[0] == '-') {
         add_error(tally, call, answer, duration_ns);
     } else {
-        count_answer(tally, call, false, answer.size, duration_ns);
+        count_answer(tally, call, false, duration_ns);
     }
 }
 
 void kv_redis_tally_add_done(struct kv_redis_tally *tally,
                              const struct kv_redis_call *call,
-                             size_t answer_bytes,
                              uint64_t duration_ns)
 {
-    count_answer(tally, call, false, answer_bytes, duration_ns);
+    count_answer(tally, call, false, duration_ns);
 }
 
 static uint64_t total_of_clients(const struct kv_redis_host *host, size_t row, unsigned counter)

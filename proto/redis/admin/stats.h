@@ -81,7 +81,6 @@ void kv_redis_tally_add(struct kv_redis_tally *tally,
 /* The same for an answer that is no error, and whose bytes have left. */
 void kv_redis_tally_add_done(struct kv_redis_tally *tally,
                              const struct kv_redis_call *call,
-                             size_t answer_bytes,
                              uint64_t duration_ns);
 /* Adds n to the count of an error's first word, and returns that count. NULL: the table is full. */
 struct kv_redis_error_count *

@@ -124,7 +124,10 @@ static void add_operations(struct kv_metrics *page, const struct kv_server *serv
         struct kv_stats_command_total total = {0};
 
         for (unsigned i = 0; i < server->n_threads; i++) {
-            kv_stats_sum_command(&total, &state_of(&server->threads[i])->methods[method].latency);
+            const struct kv_method_stats *stats = &state_of(&server->threads[i])->methods[method];
+
+            kv_stats_sum_command(&total, &stats->latency[0]);
+            kv_stats_sum_command(&total, &stats->latency[1]);
         }
         if (total.count > 0) {
             kv_metrics_add_latency(page, "operation", kv_dynamo_methods[method].name, &total);

@@ -251,7 +251,9 @@ struct method_total {
     bool is_unary;
     uint64_t started, received, sent;
     uint64_t handled[KV_GRPC_CODE_COUNT];
-    struct kv_stats_command_total latency;
+    const struct kv_call_method *method;
+    const struct kv_etcd_service *service;
+    struct kv_stats_command_total latency, by_outcome[2];
 };
 
 static void sum_method(struct method_total *total, const struct kv_method_stats *stats)
@@ -262,10 +264,9 @@ static void sum_method(struct method_total *total, const struct kv_method_stats 
     for (size_t i = 0; i < KV_GRPC_CODE_COUNT; i++) {
         total->handled[i] += stats->handled[i];
     }
-    total->latency.count += stats->latency.count;
-    total->latency.sum_ns += stats->latency.sum_ns;
-    for (size_t i = 0; i < KV_STATS_BUCKETS; i++) {
-        total->latency.buckets[i] += stats->latency.buckets[i];
+    for (size_t i = 0; i < 2; i++) {
+        kv_stats_sum_command(&total->latency, &stats->latency[i]);
+        kv_stats_sum_command(&total->by_outcome[i], &stats->latency[i]);
     }
 }
 
@@ -281,8 +282,9 @@ static void for_each_method(struct kv_metrics *page,
     for (size_t i = 0; (service = kv_etcd_service_at(i)); i++) {
         for (size_t m = 0; m < service->method_count; m++, index++) {
             const struct kv_call_method *method = &service->methods[m];
-            struct method_total total = {.is_unary =
-                                             !method->takes_stream && !method->gives_stream};
+            struct method_total total = {.is_unary = !method->takes_stream && !method->gives_stream,
+                                         .method = method,
+                                         .service = service};
 
             (void)snprintf(total.labels,
                            sizeof total.labels,
@@ -316,44 +318,54 @@ static void add_sent(struct kv_metrics *page, const struct method_total *total)
 /* A method in use shows all codes, so that a rate sees the first error of each. */
 static void add_handled(struct kv_metrics *page, const struct method_total *total)
 {
-    static const char *const codes[KV_GRPC_CODE_COUNT] = {"OK",
-                                                          "Canceled",
-                                                          "Unknown",
-                                                          "InvalidArgument",
-                                                          "DeadlineExceeded",
-                                                          "NotFound",
-                                                          "AlreadyExists",
-                                                          "PermissionDenied",
-                                                          "ResourceExhausted",
-                                                          "FailedPrecondition",
-                                                          "Aborted",
-                                                          "OutOfRange",
-                                                          "Unimplemented",
-                                                          "Internal",
-                                                          "Unavailable",
-                                                          "DataLoss",
-                                                          "Unauthenticated"};
-
     for (size_t i = 0; i < (total->started > 0 ? KV_GRPC_CODE_COUNT : 1); i++) {
         kv_metrics_add(page,
                        "%s{grpc_code=\"%s\",%s} %" PRIu64 "\n",
                        page->name,
-                       codes[i],
+                       kv_grpc_code_name((enum kv_grpc_code)i),
                        total->labels,
                        total->handled[i]);
     }
 }
 
+static void
+add_durations(struct kv_metrics *page, const char *labels, const struct kv_stats_command_total *of)
+{
+    add_histogram(page,
+                  &(struct histogram){.labels = labels,
+                                      .bounds_ns = kv_stats_bounds_ns,
+                                      .counts = of->buckets,
+                                      .n_bounds = KV_STATS_BUCKETS,
+                                      .count = of->count,
+                                      .sum_ns = of->sum_ns});
+}
+
 static void add_latency(struct kv_metrics *page, const struct method_total *total)
 {
     if (total->is_unary && total->started > 0) {
-        add_histogram(page,
-                      &(struct histogram){.labels = total->labels,
-                                          .bounds_ns = kv_stats_bounds_ns,
-                                          .counts = total->latency.buckets,
-                                          .n_bounds = KV_STATS_BUCKETS,
-                                          .count = total->latency.count,
-                                          .sum_ns = total->latency.sum_ns});
+        add_durations(page, total->labels, &total->latency);
+    }
+}
+
+/* etcd's types are the names of its internal requests. Those of KV and Lease are their methods'. */
+static void add_by_type(struct kv_metrics *page, const struct method_total *total)
+{
+    const char *name = total->method->name;
+    char labels[sizeof total->labels];
+
+    if (strcmp(total->service->name, "etcdserverpb.KV") != 0 &&
+        strcmp(total->service->name, "etcdserverpb.Lease") != 0) {
+        return;
+    }
+    for (size_t i = 0; i < 2; i++) {
+        (void)snprintf(labels,
+                       sizeof labels,
+                       "success=\"%s\",type=\"%s\"",
+                       i == 0 ? "true" : "false",
+                       strcmp(name, "Compact") == 0 ? "Compaction" : name);
+        if (total->by_outcome[i].count > 0) {
+            add_durations(page, labels, &total->by_outcome[i]);
+        }
     }
 }
 
@@ -383,6 +395,11 @@ static void add_calls(struct kv_metrics *page, const struct kv_server *server)
     for_each_method(page, server, add_sent);
     kv_metrics_begin(page, "grpc_server_handling_seconds", "histogram", "Duration of unary calls.");
     for_each_method(page, server, add_latency);
+    kv_metrics_begin(page,
+                     "etcd_server_request_duration_seconds",
+                     "histogram",
+                     "Duration of requests for keys and leases, by type and outcome.");
+    for_each_method(page, server, add_by_type);
 }
 
 int kv_etcd_metrics_write(struct kv_buf *page,

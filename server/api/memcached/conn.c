@@ -1,6 +1,7 @@
 /* Clients of memcached. pipeline.h keeps their commands and answers in order, and
  * docs/internals/memcached.md describes the way of a command. */
 #include "server/api/memcached/conn.h"
+#include "common/format.h"
 
 #include "server/config/config.h"
 
@@ -109,6 +110,21 @@ static enum kv_pieces_use pieces_use(const struct kv_net_request *request)
     const struct kv_memcached_call *call = request->owner;
 
     return call->takes_pieces ? KV_PIECES_STRINGS : KV_PIECES_NONE;
+}
+
+static void name_command(const struct kv_net_request *request,
+                         char name[KV_COMMAND_NAME_BYTES],
+                         uint64_t *ret_bytes)
+{
+    const struct kv_memcached_call *call = request->owner;
+    const bool is_group = call->n_members > 0;
+
+    kv_format(name,
+              KV_COMMAND_NAME_BYTES,
+              "%s%s",
+              is_group ? call->members[0]->name : call->name,
+              is_group ? "+" : "");
+    *ret_bytes = is_group ? *ret_bytes : call->sent_bytes;
 }
 
 static int
@@ -296,6 +312,7 @@ static const struct kv_protocol protocol = {
     .reply_size = kv_memcached_reply_size,
     .reply = render,
     .pieces_use = pieces_use,
+    .name_command = name_command,
 };
 
 static bool is_on(const struct kv_config *config)

@@ -140,6 +140,7 @@ int kv_frames_hello(struct kv_frames_conn *frames, struct kv_slice body, struct 
     frames->lz4 = hello.lz4;
     frames->is_old = kv_frames_is_old(&hello);
     conn->greeted = true;
+    kv_client_set_name(conn, kv_slice_str(hello.client_name));
     if (!hello.routes) {
         kv_format(frames->name, sizeof frames->name, "%s", hello.client_name);
         conn->room->listener.unrouted_name = frames->name;
@@ -204,8 +205,9 @@ static void answer_login(struct kv_conn *conn, const struct kv_login_outcome *ou
         }
     }
     kv_stats_code(&thread->stats, (unsigned)reply.code);
-    kv_stats_answered(
-        &thread->stats, KV__REQUEST__COMMAND_LOGIN, thread->now_ns - frames->login_began_ns);
+    kv_stats_count(kv_stats_of_command(&thread->stats, KV__REQUEST__COMMAND_LOGIN),
+                   kv_stats_bucket(thread->now_ns - frames->login_began_ns),
+                   thread->now_ns - frames->login_began_ns);
     kv_frames_send(conn, KV_FRAME_REPLY, &reply.base);
     kv_crypto_cleanse(&key, sizeof key);
 }

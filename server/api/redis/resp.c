@@ -12,8 +12,6 @@ enum {
     /* Of the machine: transient messages and keyspace events; Compare.absent_since. */
     CHANNELS_VERSION = 10,
     ABSENT_SINCE_VERSION = 12,
-    /* A client's id ends with so many bits of the node's, so that it differs between members. */
-    NODE_BITS = 12,
 };
 
 static struct resp_conn *resp_of(struct kv_conn *conn)
@@ -27,11 +25,8 @@ static void on_open(struct kv_conn *conn)
 {
     struct resp_conn *resp = resp_of(conn);
     struct kv_resp_server *shared = kv_resp_server_of(conn->thread->server);
-    const uint64_t node_id = conn->thread->server->options.config->node_id;
-    const uint64_t number = atomic_fetch_add(&shared->n_clients, 1) + 1;
 
-    kv_redis_client_init(
-        &resp->client, &shared->host, number << NODE_BITS | node_id % (1u << NODE_BITS));
+    kv_redis_client_init(&resp->client, &shared->host, conn->client.id);
     resp->client.is_of_sentinel = conn->api == &kv_api_sentinel;
     resp->tally = &kv_resp_thread_of(conn->thread)->tally;
     kv_pipeline_open(conn, &resp->pipeline, &kv_resp_pipeline_ops);
@@ -264,7 +259,7 @@ static KV_INLINE int run(struct resp_conn *resp,
         return kv_resp_dialog_begin(resp, batch, call, words);
     }
     if (call->topics != KV_REDIS_LEAVES_TOPICS) {
-        kv_redis_tally_add(resp->tally, call, kv_slice_of(NULL, 0), 0);
+        kv_resp_count(resp, call, kv_slice_of(NULL, 0), 0);
         return kv_resp_change_topics(resp, batch, call);
     }
     if (call->request && check(resp, call)) {
@@ -272,7 +267,7 @@ static KV_INLINE int run(struct resp_conn *resp,
                                                   : ask(resp, batch, call, rest);
     }
     if (to->size > before) {
-        kv_redis_tally_add(resp->tally, call, kv_slice_of(to->data + before, to->size - before), 0);
+        kv_resp_count(resp, call, kv_slice_of(to->data + before, to->size - before), 0);
     }
     if (rest->size > 0 || has_more_input) {
         kv_resp_spare(resp, call);
@@ -585,7 +580,8 @@ static size_t trim(struct kv_conn *conn, size_t keep_bytes)
     KV_PIPELINE_PROTOCOL, .has_many_subscriptions = true, .open = on_open, .take = take,          \
     .answer = answer, .more = more, .refuse = refuse, .end = end, .done = done, .tick = tick,     \
     .trim = trim, .deinit = on_deinit, .reply_size = kv_resp_reply_size, .reply = kv_resp_render, \
-    .pieces_use = kv_resp_pieces_use, .stream_item = kv_resp_render_item
+    .name_command = kv_resp_name_command, .pieces_use = kv_resp_pieces_use,                       \
+    .stream_item = kv_resp_render_item
 
 const struct kv_protocol kv_protocol_redis = {
     .users = "clients of redis",

@@ -143,14 +143,14 @@ static void tally(struct resp_conn *resp,
                   uint64_t duration_ns)
 {
     if (!call->group) {
-        kv_redis_tally_add(resp->tally, call, answer, duration_ns);
+        kv_resp_count(resp, call, answer, duration_ns);
         return;
     }
     for (uint32_t i = 0; i < call->group->n; i++) {
         const struct kv_redis_member *member = &call->group->members[i];
 
-        kv_redis_tally_add(
-            resp->tally, member->call, kv_slice_of(answer.data, member->answer_bytes), duration_ns);
+        kv_resp_count(
+            resp, member->call, kv_slice_of(answer.data, member->answer_bytes), duration_ns);
         answer.data += member->answer_bytes;
     }
 }
@@ -214,8 +214,8 @@ conclude(struct kv_conn *conn, struct kv_pipeline_command *command, struct kv_sl
         kv_resp_spare(resp, call);
     }
     if (command->piece_bytes > 0) {
-        kv_redis_tally_add_done(
-            resp->tally, call, command->piece_bytes, conn->thread->now_ns - request->arrived_ns);
+        kv_redis_tally_add_done(resp->tally, call, conn->thread->now_ns - request->arrived_ns);
+        kv_resp_log(call, conn->thread->now_ns - request->arrived_ns, command->piece_bytes);
         return 0;
     }
     tally(resp,

@@ -24,7 +24,6 @@ struct kv_resp_asks {
 struct kv_resp_server {
     struct kv_redis_host host;
     uv_mutex_t lock;
-    _Atomic uint64_t n_clients; /* ever: their ids */
     atomic_bool is_overfull;    /* kv_node_is_overfull(), before the last answers left the core */
     struct kv_scripts *scripts; /* the stored ones, during a CLIENT PAUSE; under the lock */
     struct kv_resp_asks asks[KV_RESP_ASKS_MAX]; /* under the lock */
@@ -99,7 +98,8 @@ struct resp_conn {
     struct kv_conn conn;         /* first */
     struct kv_pipeline pipeline; /* second */
     struct kv_redis_client client;
-    struct kv_redis_usage usage;
+    _Atomic int fd;              /* these two for CLIENT LIST on any thread */
+    _Atomic size_t queued_bytes; /* after MULTI */
     struct kv_redis_reader reader;
     struct kv_redis_tally *tally;            /* its thread's */
     struct kv_names topics;                  /* channels and patterns */
@@ -142,6 +142,20 @@ void kv_resp_pause(struct resp_conn *resp, const struct resp_paused *paused);
 extern const struct kv_pipeline_ops kv_resp_pipeline_ops;
 /* Returns the command for a call with a request, in the call's batch. NULL: no memory. */
 struct kv_pipeline_command *kv_resp_command(struct kv_net_batch *batch, struct kv_redis_call *call);
+
+/* --- resp_logs.c --- */
+void kv_resp_offer_logs(struct kv_redis_host *host);
+/* Copies an answered command into each log whose threshold it reaches. */
+void kv_resp_log(const struct kv_redis_call *call, uint64_t duration_ns, size_t reply_bytes);
+/* The same, and counts it. */
+void kv_resp_count(struct resp_conn *resp,
+                   const struct kv_redis_call *call,
+                   struct kv_slice answer,
+                   uint64_t duration_ns);
+/* As in struct kv_protocol. A group of a pipeline has the name of its first command, and a "+". */
+void kv_resp_name_command(const struct kv_net_request *request,
+                          char name[KV_COMMAND_NAME_BYTES],
+                          uint64_t *ret_bytes);
 
 /* --- resp_spared.c --- */
 /* Tells whether a limit has kept data out of the reply to a read. Any thread. */

@@ -150,8 +150,7 @@ static int finish(struct resp_conn *resp)
         dialog->call->step = NULL;
         kv_resp_pause(resp, &(struct resp_paused){dialog->call, dialog->batch, dialog->words});
     } else {
-        kv_redis_tally_add(
-            resp->tally, dialog->call, answer, resp->conn.thread->now_ns - dialog->began_ns);
+        kv_resp_count(resp, dialog->call, answer, resp->conn.thread->now_ns - dialog->began_ns);
     }
     status = kv_pipeline_end_place(
         &resp->conn, dialog->place, dialog->call->is_silent ? kv_slice_of(NULL, 0) : answer);

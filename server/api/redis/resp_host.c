@@ -252,7 +252,7 @@ void kv_resp_note_address(struct resp_conn *resp)
     int port = 0, fd = -1;
 
     (void)uv_fileno((const uv_handle_t *)&resp->conn.tcp, &fd);
-    resp->usage.fd = fd;
+    resp->fd = fd;
     if (uv_tcp_getpeername(&resp->conn.tcp, (struct sockaddr *)&address, &size) == 0) {
         (void)read_socket_address(&address, host, sizeof host, &port);
     }
@@ -275,34 +275,32 @@ void kv_resp_note_address(struct resp_conn *resp)
     client->host->unlock(client->host->arg);
 }
 
-static void note(_Atomic size_t *field, size_t bytes)
-{
-    atomic_store_explicit(field, bytes, memory_order_relaxed);
-}
-
 KV_INLINE void kv_resp_note_usage(struct resp_conn *resp)
 {
-    const struct kv_conn *conn = &resp->conn;
-    const size_t output_bytes = kv_conn_unread_bytes(conn);
-
-    note(&resp->usage.input_bytes, conn->in.size - conn->in_start);
-    note(&resp->usage.input_free_bytes, conn->in.capacity - conn->in.size);
-    note(&resp->usage.output_bytes, output_bytes);
-    note(&resp->usage.output_room_bytes, conn->out.small.capacity);
-    if (output_bytes > resp->usage.output_peak_bytes) {
-        note(&resp->usage.output_peak_bytes, output_bytes);
-    }
-    note(&resp->usage.queued_bytes, resp->client.queued.size);
-    note(&resp->usage.total_bytes,
-         sizeof *resp + conn->in.capacity + output_bytes + conn->protocol_bytes);
+    kv_client_note_buffers(&resp->conn);
+    atomic_store_explicit(&resp->queued_bytes, resp->client.queued.size, memory_order_relaxed);
 }
 
-static const struct kv_redis_usage *usage_of(const struct kv_redis_client *client)
+static struct kv_redis_usage usage_of(const struct kv_redis_client *client)
 {
     const struct resp_conn *resp =
         (const void *)((const char *)client - offsetof(struct resp_conn, client));
+    const struct kv_client_buffers *buffers = &resp->conn.client.buffers;
 
-    return &resp->usage;
+    return (struct kv_redis_usage){.fd = resp->fd,
+                                   .input_bytes = buffers->input_bytes,
+                                   .input_free_bytes = buffers->input_free_bytes,
+                                   .output_bytes = buffers->output_bytes,
+                                   .output_room_bytes = buffers->output_room_bytes,
+                                   .output_peak_bytes = buffers->output_peak_bytes,
+                                   .queued_bytes = resp->queued_bytes,
+                                   .total_bytes = buffers->total_bytes};
+}
+
+static void on_renamed(struct kv_redis_client *client)
+{
+    kv_client_set_name(&KV_CONTAINER_OF(client, struct resp_conn, client)->conn,
+                       kv_slice_str(client->name));
 }
 
 /* ---------------------------------------------------------------- the API */
@@ -323,6 +321,7 @@ static void open_host(struct kv_server *server)
                                    .hold_map = hold_map,
                                    .release_map = release_map,
                                    .usage = usage_of,
+                                   .renamed = on_renamed,
                                    .check_setting = check_setting,
                                    .is_overfull = is_overfull,
                                    .check_in_steps = check_in_steps,
@@ -335,6 +334,7 @@ static void open_host(struct kv_server *server)
         host->run = unix_us();
     }
     kv_resp_offer_users(host);
+    kv_resp_offer_logs(host);
     kv_redis_host_init(host);
     server->script_observer = host;
     host->port = kv_server_api_port(server, kv_api_redis.name);

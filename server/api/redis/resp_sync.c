@@ -100,7 +100,7 @@ static void finish(struct resp_conn *resp)
                resp->conn.address,
                report->left_out);
     }
-    kv_redis_tally_add(resp->tally, sync->call, kv_slice_of(NULL, 0), duration_ns);
+    kv_resp_count(resp, sync->call, kv_slice_of(NULL, 0), duration_ns);
     forget(resp);
 }
 

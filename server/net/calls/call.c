@@ -270,3 +270,26 @@ void *kv_call_keep(struct kv_net_call *call, const void *data, size_t size)
     }
     return memory;
 }
+
+const char *kv_grpc_code_name(enum kv_grpc_code code)
+{
+    static const char *const codes[KV_GRPC_CODE_COUNT] = {"OK",
+                                                          "Canceled",
+                                                          "Unknown",
+                                                          "InvalidArgument",
+                                                          "DeadlineExceeded",
+                                                          "NotFound",
+                                                          "AlreadyExists",
+                                                          "PermissionDenied",
+                                                          "ResourceExhausted",
+                                                          "FailedPrecondition",
+                                                          "Aborted",
+                                                          "OutOfRange",
+                                                          "Unimplemented",
+                                                          "Internal",
+                                                          "Unavailable",
+                                                          "DataLoss",
+                                                          "Unauthenticated"};
+
+    return codes[code];
+}

@@ -37,6 +37,9 @@ enum kv_grpc_code {
     KV_GRPC_CODE_COUNT,
 };
 
+/* Returns its name in gRPC, such as "DeadlineExceeded". */
+const char *kv_grpc_code_name(enum kv_grpc_code code);
+
 struct kv_call_status {
     enum kv_grpc_code code;
     const char *text;
@@ -126,6 +129,7 @@ struct kv_call_method {
     bool takes_stream;                          /* of requests; otherwise exactly one */
     bool gives_stream;                          /* of responses; otherwise one, or an error */
     bool waits;            /* a unary call that has no deadline unless the client sets one */
+    bool is_finite;        /* a stream of responses that ends as soon as it can */
     bool is_open;          /* needs no login, and ignores a token that is not valid */
     bool has_secret;       /* the driver overwrites the request's bytes afterwards */
     bool has_large_values; /* up to value-limit; otherwise up to etcd's limit */

@@ -285,6 +285,9 @@ static void count_queued(struct kv_rpc *rpc, size_t size, int64_t queued)
         return;
     }
     kv_stats_add(&rpc->stats->sent_bytes, size);
+    if (rpc->is_traced) {
+        rpc->trace->reply_bytes += size;
+    }
     rpc->unsent_bytes += (size_t)queued;
     rpc->calls->unsent_bytes += (size_t)queued;
     if (rpc->call.method->gives_stream) {
@@ -371,12 +374,7 @@ static void on_end(struct kv_net_call *call, enum kv_grpc_code code, const char 
         text = "kvd: the call has run, but its response is lost: too many responses wait for their "
                "clients";
     }
-    kv_stats_add(&rpc->stats->handled[code], 1);
-    if (!call->method->gives_stream && !call->method->takes_stream) {
-        const uint64_t now_ns = rpc->calls->conn->thread->now_ns;
-
-        kv_stats_took(&rpc->stats->latency, now_ns > rpc->opened_ns ? now_ns - rpc->opened_ns : 0);
-    }
+    kv_rpc_count_end(rpc, code);
     kv_rpc_cancel_streams(rpc);
     clear_inbox(rpc);
     kv_rpc_drop_claim(rpc);
@@ -458,6 +456,9 @@ static void finish_event(struct kv_rpc *rpc)
         kv_call_abort(&rpc->call, KV_GRPC_RESOURCE_EXHAUSTED, "");
     }
     if (kv_call_is_done(&rpc->call)) {
+        if (rpc->is_traced) {
+            kv_rpc_end_trace(rpc);
+        }
         kv_view_release(rpc->view);
         rpc->view = NULL;
     }
@@ -521,7 +522,8 @@ static struct kv_rpc *new_rpc(struct kv_calls *calls, const struct kv_rpc_option
 {
     struct kv_net_thread *thread = calls->conn->thread;
     struct kv_calls_shared *shared = shared_of(thread);
-    struct kv_rpc *rpc = shared ? calloc(1, sizeof *rpc) : NULL;
+    const bool is_traced = kv_rpc_should_be_quick(options->method);
+    struct kv_rpc *rpc = shared ? calloc(1, sizeof *rpc + is_traced * sizeof *rpc->trace) : NULL;
     const uint64_t longest_ms = (UINT64_MAX - thread->now_ns) / 1000000;
 
     if (!rpc || (options->method->gives_stream && !(rpc->room = kv_net_room_new()))) {
@@ -542,6 +544,10 @@ static struct kv_rpc *new_rpc(struct kv_calls *calls, const struct kv_rpc_option
                            ? thread->now_ns + options->timeout_ms * 1000000
                            : UINT64_MAX;
     rpc->n_holders = 1;
+    rpc->is_traced = is_traced;
+    if (is_traced) {
+        rpc->trace->counted_ns = thread->now_ns;
+    }
     kv_dlist_prepend(&calls->all, &rpc->link);
     calls->n_calls++;
     return rpc;
@@ -585,6 +591,9 @@ void kv_rpc_message(struct kv_rpc *rpc, struct kv_slice message)
         kv_stats_add(&thread->stats.requests, 1);
         kv_stats_add(&rpc->stats->received_bytes, message.size);
         kv_stats_add(&rpc->stats->received_messages, 1);
+        if (rpc->is_traced) {
+            rpc->trace->request_bytes += message.size;
+        }
         if (!rpc->inbox && call_takes_input(rpc) && conn_takes_input(calls)) {
             run_message(rpc, message);
         } else {

@@ -50,7 +50,7 @@ struct kv_method_stats {
     _Atomic uint64_t handled[KV_GRPC_CODE_COUNT]; /* a call whose client has gone is Canceled */
     _Atomic uint64_t received_messages, sent_messages;
     _Atomic uint64_t received_bytes, sent_bytes; /* of these messages */
-    struct kv_command_stats latency;             /* of unary calls */
+    struct kv_command_stats latency[2]; /* of unary calls: those that are OK, and the others */
 };
 
 struct kv_rpc_options {

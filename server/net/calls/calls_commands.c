@@ -252,6 +252,12 @@ static int hand_over(struct submission *submission)
     }
     /* The core has not seen the batch yet. */
     request->owner = rpc;
+    request->is_part = true;
+    request->trace = rpc->is_traced ? rpc->trace : NULL;
+    /* It may have waited behind another command that had no permit. */
+    if (conn->usage.limited_until_ns > rpc->opened_ns) {
+        request->limited_ns = conn->usage.limited_until_ns - rpc->opened_ns;
+    }
     request->op.view = rpc->view;
     request->op.is_long = rpc->view != NULL;
     request->op.is_progress = submission->kind == PROGRESS;

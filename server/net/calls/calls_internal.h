@@ -73,7 +73,10 @@ struct kv_rpc {
     struct kv_dlink link; /* in calls->all */
     struct kv_dlink waiting_link;
     struct kv_dlink sleep_link;
-    uint64_t wake_ms; /* 0: it is not in `sleeping` */
+    uint64_t wake_ms;        /* 0: it is not in `sleeping` */
+    bool is_traced;          /* it should be quick, and has not been recorded yet */
+    uint8_t code;            /* of its end */
+    struct kv_trace trace[]; /* one, if it is traced */
 };
 
 static inline struct kv_rpc *kv_rpc_of(struct kv_net_call *call)
@@ -107,6 +110,14 @@ void kv_rpc_confirm_login(struct kv_rpc *rpc, struct kv_slice token);
 bool kv_calls_run_command(struct kv_calls *calls);
 /* Frees the commands that are left, without answers. */
 void kv_calls_drop_commands(struct kv_calls *calls);
+
+/* --- calls_trace.c --- */
+/* Tells whether calls of the method end without a wait for other clients. */
+bool kv_rpc_should_be_quick(const struct kv_call_method *method);
+/* Counts a call that ends now. */
+void kv_rpc_count_end(struct kv_rpc *rpc, enum kv_grpc_code code);
+/* Records a traced call if it was slow, once its commands are answered. */
+void kv_rpc_end_trace(struct kv_rpc *rpc);
 
 /* --- calls_sleep.c --- */
 /* These two are functions of struct kv_call_host. */

@@ -104,6 +104,12 @@ struct kv_exchange *kv_exchange_open(struct kv_conn *conn,
     if (!exchange) {
         return NULL;
     }
+    if (!conn->client.has_name) {
+        struct kv_slice fields = head->fields, agent = {};
+
+        (void)kv_http_take_field(&fields, kv_slice_str("user-agent"), &agent);
+        kv_client_set_name(conn, agent);
+    }
     *exchange = (struct kv_exchange){.conn = conn, .route = route, .ops = ops, .owner = owner};
     kv_buf_init(&exchange->body, KV_HTTP_BODY_BYTES_MAX);
     if (!route->begin(exchange, head)) {

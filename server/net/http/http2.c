@@ -144,6 +144,10 @@ static int on_header(nghttp2_session *session,
     if (!is_request(frame) || http2->head_bytes > KV_HTTP2_HEAD_BYTES_MAX) {
         return 0;
     }
+    if (!http2->conn.client.has_name &&
+        kv_slice_equal(kv_slice_of(name, name_size), kv_slice_str("user-agent"))) {
+        kv_client_set_name(&http2->conn, text);
+    }
     for (unsigned i = 0; i < KV_HTTP2_FIELDS; i++) {
         if (names[i].size == name_size && memcmp(names[i].data, name, name_size) == 0 &&
             !http2->head_fields[i].is_present) {

@@ -69,6 +69,33 @@ static void add_memory(struct kv_metrics *page, const struct kv_node_status *sta
     kv_metrics_add(page, "%s %" PRIu64 "\n", page->name, status->settings.data_room_bytes);
 }
 
+static void add_protocols(struct kv_metrics *page, const struct kv_server *server)
+{
+    kv_metrics_begin(page, "kvd_protocol_requests_total", "counter", "Requests, by protocol.");
+    for (size_t i = 0; server->apis[i].api; i++) {
+        uint64_t n = 0;
+
+        for (unsigned t = 0; t < server->n_threads; t++) {
+            n += server->threads[t].activity.protocols[i].requests;
+        }
+        kv_metrics_add(
+            page, "%s{protocol=\"%s\"} %" PRIu64 "\n", page->name, server->apis[i].api->name, n);
+    }
+    kv_metrics_begin(
+        page,
+        "kvd_protocol_request_duration_seconds",
+        "histogram",
+        "Time until the answer, by protocol; without streams and requests that block.");
+    for (size_t i = 0; server->apis[i].api; i++) {
+        struct kv_stats_command_total total = {};
+
+        for (unsigned t = 0; t < server->n_threads; t++) {
+            kv_stats_sum_command(&total, &server->threads[t].activity.protocols[i].latency);
+        }
+        kv_metrics_add_latency(page, "protocol", server->apis[i].api->name, &total);
+    }
+}
+
 int kv_metrics_write(struct kv_buf *page,
                      const struct kv_net_thread *thread,
                      const struct kv_node_status *status,
@@ -88,6 +115,7 @@ int kv_metrics_write(struct kv_buf *page,
     }
     write_warnings(&metrics, status);
     add_memory(&metrics, status);
+    add_protocols(&metrics, clients);
     rv = metrics.status == 0 ? kv_net_tls_metrics(page, clients) : metrics.status;
     rv = rv == 0 ? kv_usage_metrics(page, clients, thread->login.directory, quotas) : rv;
     for (const struct kv_api_slot *slot = clients->apis; slot->api && rv == 0; slot++) {

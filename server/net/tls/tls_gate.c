@@ -258,6 +258,7 @@ void kv_gate_enter(struct kv_conn *conn, bool is_one_too_many)
     /* A connection that was reset has no address, and counts as outside. */
     (void)uv_tcp_getpeername(&conn->tcp, (struct sockaddr *)&address, &size);
     kv_socket_address_text((const struct sockaddr *)&address, conn->address);
+    kv_client_enter(conn);
     conn->is_outside = !kv_open_to_admits(security->open_to, (const struct sockaddr *)&address);
     conn->tls.is_one_too_many = is_one_too_many;
     if (conn->is_outside && address.ss_family == AF_UNSPEC) {

@@ -465,6 +465,9 @@ static bool is_poll(const Kv__Request *request, unsigned code)
     case KV__REQUEST__COMMAND_LOG_READ:
     case KV__REQUEST__COMMAND_USAGE_REPORT:
         return true;
+    case KV__REQUEST__COMMAND_ACTIVITY:
+        return !request->activity->kill && !request->activity->log_level[0] &&
+               request->activity->threshold_case == KV__ACTIVITY__THRESHOLD__NOT_SET;
     case KV__REQUEST__COMMAND_AUTH_REPORT:
         return !request->auth_report->reset;
     case KV__REQUEST__COMMAND_SHARD_REPORT:

@@ -198,6 +198,11 @@ KV_INLINE void kv_usage_begin(struct kv_net_request *request)
         request->command == KV__REQUEST__COMMAND_LOGIN) {
         return;
     }
+    if (conn->usage.limited_since_ns != 0) {
+        request->limited_ns = request->arrived_ns - conn->usage.limited_since_ns;
+        conn->usage.limited_since_ns = 0;
+        conn->usage.limited_until_ns = request->arrived_ns;
+    }
     lane = hold_lane_of(conn, login->user);
     usage->lane = lane;
     usage->is_followed = true;

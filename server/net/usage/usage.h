@@ -41,6 +41,8 @@ struct kv_conn_usage {
     struct kv_dlink link;
     struct kv_long_tally *long_tally; /* owned; of a long transaction that waits */
     bool is_starved;                  /* it has waited, and has had no permit since */
+    uint64_t limited_since_ns;        /* its next request has waited since then; 0: it has not */
+    uint64_t limited_until_ns;        /* the end of the last such wait */
 };
 
 enum kv_login_result { KV_LOGIN_OK, KV_LOGIN_WRONG, KV_LOGIN_FAILED, KV_LOGIN_RESULTS };

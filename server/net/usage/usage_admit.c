@@ -380,6 +380,9 @@ static void wait_for_permits(struct kv_conn *conn, const struct verdict *verdict
     if (!conn->usage.is_starved) {
         count_limited(conn, verdict);
     }
+    if (conn->usage.limited_since_ns == 0) {
+        conn->usage.limited_since_ns = conn->thread->now_ns;
+    }
     try_again(conn, verdict->wait_ms);
     conn->usage.is_starved = true;
 }

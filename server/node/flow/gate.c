@@ -188,4 +188,8 @@ void kv_flow_turn(struct kv_node *node)
                     (unsigned)kv_budget_calls_for(KV_SLOW_CLIENTS) << KV_FLOW_CLIENTS |
                     (unsigned)(node->lists[KV_OP_HELD].first != NULL) << KV_FLOW_MOVE;
     flow->reasons = 0;
+    /* Later reasons are the rarer ones, and cause the earlier ones. */
+    flow->queue_reason = node->replica_status.leader_id == 0 ? KV_QUEUE_NO_LEADER
+                         : flow->counted != 0 ? KV_QUEUE_FLOW + 31 - __builtin_clz(flow->counted)
+                                              : KV_QUEUE_BUSY;
 }

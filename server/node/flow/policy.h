@@ -4,6 +4,7 @@
 #define KV_NODE_FLOW_POLICY_H
 
 #include "server/node/node.h"
+#include "server/node/work/times.h"
 
 /* Entries in flight from which on the next ones are spread. */
 enum { KV_UNPACED_ENTRIES = KV_INFLIGHT_ENTRIES_MAX / 2 };
@@ -49,6 +50,7 @@ struct kv_flow {
     unsigned counted; /* ... and the last turn, ... */
     uint64_t turn_ns; /* ... which ended at this time */
     uint64_t delayed_ns[KV_FLOW_N_REASONS];
+    enum kv_queue_reason queue_reason; /* of what has waited through the last turn */
 };
 
 /* The writes for the next entry. */

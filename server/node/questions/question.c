@@ -2,6 +2,7 @@
 
 #include "common/budget.h"
 #include "server/node/node_internal.h"
+#include "server/node/questions/activity.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -11,7 +12,7 @@ enum {
     URGENT_BYTES = 4 * KV_KIB, /* a larger message must not delay votes */
 };
 
-/* unreached: only the Redis port asks, see test_redis_one_address */
+/* unreached: only the Redis port and an Activity ask, see test_redis_one_address */
 static int
 send_to(struct kv_node *node, uint64_t to_id, const Kv__PeerMessage *message, struct kv_slice bytes)
 {
@@ -23,13 +24,23 @@ send_to(struct kv_node *node, uint64_t to_id, const Kv__PeerMessage *message, st
 /* ---------------------------------------------------------------- asking */
 
 /* unreached: likewise */
-void kv_node_forget_answers(struct kv_op_question *question)
+static void forget_answers(struct kv_op_question *question)
 {
     while (question->n_answers > 0) {
         const ProtobufCBinaryData answer = question->answers[--question->n_answers];
 
         kv_budget_charge(KV_BUDGET_REPLIES, -(int64_t)answer.len);
         free(answer.data);
+    }
+}
+
+/* unreached: likewise */
+void kv_node_forget_question(struct kv_op *op)
+{
+    forget_answers(op->question);
+    if (op->question->is_of_node) {
+        free(op->question);
+        op->question = NULL;
     }
 }
 
@@ -47,8 +58,12 @@ void kv_node_end_question(struct kv_node *node, struct kv_op *op)
     result.more = question.lacks_answer || question.n_awaited > 0;
     reply.result_case = KV__REPLY__RESULT_KEY_RANDOM;
     reply.key_random = &result;
-    kv_node_finish(node, op, &reply);
-    kv_node_forget_answers(&question);
+    if (question.is_of_node) {
+        kv_node_end_activity(node, op, &question);
+    } else {
+        kv_node_finish(node, op, &reply);
+    }
+    forget_answers(&question);
 }
 
 /* unreached: likewise */
@@ -58,7 +73,9 @@ void kv_node_ask(struct kv_node *node, struct kv_op *op)
     Kv__PeerMessage message = KV__PEER_MESSAGE__INIT;
     Kv__Question head = KV__QUESTION__INIT;
 
-    if (node->lists[KV_OP_QUESTION].count == KV_QUESTIONS_MAX) {
+    op->deadline_ns = kv_node_now_ns(node) + KV_QUESTION_MS * UINT64_C(1000000);
+    kv_node_move(node, op, KV_OP_QUESTION);
+    if (node->lists[KV_OP_QUESTION].count > KV_QUESTIONS_MAX) {
         kv_node_fail(node,
                      op,
                      KV_BUSY,
@@ -73,6 +90,7 @@ void kv_node_ask(struct kv_node *node, struct kv_op *op)
         const struct kv_node_peer *peer = &node->peers[i];
 
         if (peer->id == 0 || peer->machine_version < QUESTIONS_VERSION ||
+            (question->only_id != 0 && question->only_id != peer->id) ||
             !kv_replica_is_connected(node->replica, peer->id)) {
             continue;
         }
@@ -82,8 +100,6 @@ void kv_node_ask(struct kv_node *node, struct kv_op *op)
             question->lacks_answer = true;
         }
     }
-    op->deadline_ns = kv_node_now_ns(node) + KV_QUESTION_MS * UINT64_C(1000000);
-    kv_node_move(node, op, KV_OP_QUESTION);
     if (question->n_awaited == 0) {
         kv_node_end_question(node, op);
     }
@@ -159,7 +175,11 @@ void kv_node_receive_question(struct kv_node *node,
 
     kv_buf_init(&answer, KV_ANSWER_BYTES_MAX);
     head.id = question->id;
-    head.failed = ops->question && ops->question(node->options.arg, bulk, &answer) != 0;
+    if (bulk.size > 0 && bulk.data[0] == KV_QUESTION_OF_ACTIVITY) {
+        head.failed = kv_node_answer_activity(node, kv_slice_after(bulk, 1), &answer) != 0;
+    } else {
+        head.failed = ops->question && ops->question(node->options.arg, bulk, &answer) != 0;
+    }
     message.body_case = KV__PEER_MESSAGE__BODY_ANSWER;
     message.answer = &head;
     (void)send_to(node, from_id, &message, kv_slice_of(answer.data, head.failed ? 0 : answer.size));

@@ -1,5 +1,6 @@
-/* Questions of the Redis port to all connected peers, and the answers to theirs. The node does not
- * look into the bytes. A question may be lost, and is not repeated. Core thread. */
+/* Questions to all connected peers, and the answers to theirs: those of the Redis port, whose bytes
+ * the node does not look into, and those of activity.h. A question may be lost, and is not
+ * repeated. Core thread. */
 #ifndef KV_NODE_QUESTION_H
 #define KV_NODE_QUESTION_H
 
@@ -19,7 +20,7 @@ void kv_node_receive_answer(struct kv_node *node,
 void kv_node_questions_peer_left(struct kv_node *node, uint64_t peer_id);
 /* Ends the op with the answers that it has. */
 void kv_node_end_question(struct kv_node *node, struct kv_op *op);
-/* Frees the answers of an op that ends otherwise. */
-void kv_node_forget_answers(struct kv_op_question *question);
+/* Frees what the node holds of the question of an op that ends. */
+void kv_node_forget_question(struct kv_op *op);
 
 #endif

@@ -60,6 +60,7 @@ struct kv_node_long_read {
     bool is_hurried;              /* its pieces wait for no credit */
     bool is_parked;               /* it has sent one, and has no place on the worker now */
     uint64_t sent_ns;             /* of the last piece */
+    uint64_t sliced_ns;           /* when the worker got its present slice */
 };
 
 /* ---------------------------------------------------------------- on the worker */
@@ -377,7 +378,12 @@ static void slice_done(struct kv_job *job)
 {
     struct kv_node_long_read *read = (struct kv_node_long_read *)job;
     struct kv_node *node = read->node;
+    const uint64_t now_ns = kv_node_now_ns(node);
 
+    if (read->op) {
+        kv_op_times_add_work(&read->op->times, read->sliced_ns, now_ns);
+    }
+    read->sliced_ns = now_ns;
     if (kv_fiber_is_paused(read->fiber)) {
         const bool is_full = !read->is_abandoned && read->pieces.state == KV_PIECES_FULL;
 
@@ -404,6 +410,12 @@ static void slice_done(struct kv_job *job)
 
 static void submit(struct kv_node *node, struct kv_node_long_read *read)
 {
+    struct kv_op_times *times = &read->op->times;
+
+    read->sliced_ns = kv_node_now_ns(node);
+    if (!read->has_sent) {
+        times->began = kv_ticks_of(read->sliced_ns) - times->work;
+    }
     node->n_long_reads++;
     if (read->op->listener) {
         read->op->listener->last_long_read = node->n_long_reads;
@@ -587,6 +599,9 @@ void kv_node_read_long(struct kv_node *node, struct kv_op *op)
     KV_REACHED("long-read");
     /* Its copy for the worker takes about as long as its decoding did. */
     op->skips_turn = !op->render && op->bytes.size > KV_MIB;
+    op->times.began = 0;
+    op->times.is_running = false;
+    kv_op_times_wait(&op->times, KV_QUEUE_FLOW + KV_FLOW_LONG_WORK);
     kv_node_move(node, op, KV_OP_LONG_READ);
 }
 

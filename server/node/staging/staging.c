@@ -180,6 +180,7 @@ void kv_staging_begin(struct kv_node *node, struct kv_op *op)
     kv_dlist_append(&node->transfers, &transfer->link);
     /* Each step has a deadline, so the write goes on as long as it makes progress. */
     op->deadline_ns = UINT64_MAX;
+    op->times = (struct kv_op_times){.sent = kv_ticks_of(kv_node_now_ns(node)), .has_entry = true};
     kv_node_move(node, op, KV_OP_STAGED);
     send_step(node, transfer, KV__STAGE__STEP__OPEN);
 }

@@ -256,6 +256,7 @@ static const struct kv_call_method methods[] = {
         .request = &etcd__range_request__descriptor,
         .response = &etcd__range_stream_response__descriptor,
         .gives_stream = true,
+        .is_finite = true,
         .message = kv_etcd_range_stream_message,
         .reply = kv_etcd_range_stream_reply,
         .room = kv_etcd_range_stream_room,

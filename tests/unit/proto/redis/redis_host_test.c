@@ -132,32 +132,6 @@ static void test_places_have_a_size(void **state)
     free(large);
 }
 
-static void test_slow_commands(void **state)
-{
-    struct kv_redis_host *host = *state;
-    struct kv_redis_log *log = &host->logs[KV_REDIS_LOG_SLOW];
-    const struct kv_slice word = kv_slice_str("ping");
-    struct kv_redis_client client = {.address = "1.2.3.4:5"};
-    const struct kv_redis_call call = {
-        .words = &word, .n_words = 1, .host = host, .client = &client};
-
-    kv_redis_logs_note(&call, KV_REDIS_SLOW_US - 1, 0);
-    assert_int_equal(log->n, 0);
-    for (unsigned i = 0; i < 2 * KV_REDIS_SLOW_MAX; i++) {
-        kv_redis_logs_note(&call, KV_REDIS_SLOW_US, 0);
-    }
-    assert_int_equal(log->n, KV_REDIS_SLOW_MAX);
-    log->threshold = -1;
-    kv_redis_logs_note(&call, UINT64_MAX, 0);
-    assert_int_equal(log->next_id, 2 * KV_REDIS_SLOW_MAX);
-    log->threshold = 0;
-    log->n_max = INT64_MAX;
-    for (unsigned i = 0; i < 100000; i++) {
-        kv_redis_logs_note(&call, 0, 0);
-    }
-    assert_in_range(log->bytes, KV_REDIS_LOG_BYTES_MAX - KV_KIB, KV_REDIS_LOG_BYTES_MAX);
-}
-
 static bool matches(const char *pattern, const char *text)
 {
     return kv_redis_glob(kv_slice_str(pattern), kv_slice_str(text));
@@ -260,7 +234,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_places_of_open_walks_go_last, setup, teardown),
         cmocka_unit_test_setup_teardown(test_malformed_questions, setup, teardown),
         cmocka_unit_test_setup_teardown(test_places_have_a_size, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_slow_commands, setup, teardown),
         cmocka_unit_test_setup_teardown(test_many_monitors_stay_within_the_share, setup, teardown),
         cmocka_unit_test(test_glob),
         cmocka_unit_test(test_the_matcher_agrees_with_glob),
