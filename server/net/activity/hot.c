@@ -225,17 +225,15 @@ static int count_need(void *arg, const struct kv_need *need)
     return *(size_t *)arg >= KV_NAMED_KEYS_MAX;
 }
 
-/* The operations come first, so a key that is compared and written counts as written. */
+/* A key that a transaction only compares is a guard, such as the definition of a table. */
 static void count_names(struct counting *counting, const Kv__Request *request)
 {
-    const bool is_txn = request->command_case == KV__REQUEST__COMMAND_TXN;
+    const size_t n = request->command_case == KV__REQUEST__COMMAND_TXN ? request->txn->n_then : 0;
 
-    for (size_t i = 0; is_txn && request->txn->n_compares > 0 && i < request->txn->n_then &&
-                       counting->n_needs < KV_NAMED_KEYS_MAX;
-         i++) {
+    for (size_t i = 0; i < n && counting->n_needs < KV_NAMED_KEYS_MAX; i++) {
         (void)kv_command_needs(request->txn->then[i], count_name, counting);
     }
-    if (counting->n_names <= RECENT_NAMES || !is_txn || request->txn->n_compares == 0) {
+    if (counting->n_names == 0) {
         (void)kv_command_needs(request, count_name, counting);
     }
 }
