@@ -44,22 +44,13 @@ static int run_in_table(struct kvctl *kvctl, const char *titles, int (*run)(stru
     return code;
 }
 
-int kvctl_dispatch(struct kvctl *kvctl)
+static int run_row(struct kvctl *kvctl)
 {
     const struct kvctl_command *command = kvctl->args.command;
     int (*run)(struct kvctl * kvctl);
     const char *titles;
-    int code;
+    const int code = kvctl_resolve_time(kvctl, &kvctl->args);
 
-    if (kvctl->args.set[KVCTL_HELP]) {
-        if (command) {
-            kvctl_help_command(kvctl->out, command);
-        } else {
-            kvctl_help(kvctl->out);
-        }
-        return KVCTL_OK;
-    }
-    code = kvctl_resolve_time(kvctl, &kvctl->args);
     if (code != KVCTL_OK) {
         return code;
     }
@@ -71,13 +62,35 @@ int kvctl_dispatch(struct kvctl *kvctl)
     return titles ? run_in_table(kvctl, titles, run) : run(kvctl);
 }
 
+int kvctl_dispatch(struct kvctl *kvctl)
+{
+    const struct kvctl_database *of_shell = kvctl->database;
+    int code;
+
+    if (kvctl->args.set[KVCTL_HELP]) {
+        if (kvctl->args.command) {
+            kvctl_help_command(kvctl->out, kvctl->args.command);
+        } else {
+            kvctl_help(kvctl->out);
+        }
+        return KVCTL_OK;
+    }
+    kvctl_database_enter(kvctl, kvctl_database_for(kvctl));
+    code = run_row(kvctl);
+    if (of_shell) {
+        kvctl_database_enter(kvctl, of_shell);
+    }
+    return code;
+}
+
 static int run_command(struct kvctl *kvctl)
 {
     const struct kvctl_command *command = kvctl->args.command;
-    int code;
+    int code = kvctl->args.set[KVCTL_HELP] ? KVCTL_OK : kvctl_database_choose(kvctl);
 
-    if (kvctl->args.set[KVCTL_HELP] || command->offline) {
-        return kvctl_dispatch(kvctl);
+    code = code ? code : kvctl_database_check(kvctl);
+    if (code != KVCTL_OK || kvctl->args.set[KVCTL_HELP] || command->offline) {
+        return code ? code : kvctl_dispatch(kvctl);
     }
     code = kvctl_login_prepare(kvctl);
     if (code == KVCTL_OK && kvctl->args.set[KVCTL_SHARD]) {

@@ -18,7 +18,8 @@ struct kv_client {
     uv_thread_t thread;
     uv_async_t wakeup;
     struct kv_async *async;
-    uv_mutex_t mutex; /* guards what follows; taken last */
+    const struct kv_call_filter *filter; /* NULL: none */
+    uv_mutex_t mutex;                    /* guards what follows; taken last */
     struct kv_task *first;
     struct kv_task *last;
     bool closing;
@@ -327,11 +328,11 @@ static int run_job(struct job *job)
     return job->status;
 }
 
-int kv_call(struct kv_client *client,
-            const struct Kv__Request *request,
-            const struct kv_call_options *options,
-            struct Kv__Reply **ret_reply,
-            struct kv_error *ret_error)
+int kv_call_unfiltered(struct kv_client *client,
+                       const struct Kv__Request *request,
+                       const struct kv_call_options *options,
+                       struct Kv__Reply **ret_reply,
+                       struct kv_error *ret_error)
 {
     struct job job = {.task.run = start_job,
                       .cancel.run = cancel_job,
@@ -356,6 +357,28 @@ int kv_call(struct kv_client *client,
         kv_reply_free(job.reply);
     }
     return status;
+}
+
+int kv_call(struct kv_client *client,
+            const struct Kv__Request *request,
+            const struct kv_call_options *options,
+            struct Kv__Reply **ret_reply,
+            struct kv_error *ret_error)
+{
+    const struct kv_call_filter *filter = client->filter;
+
+    return filter ? filter->call(filter, client, request, options, ret_reply, ret_error)
+                  : kv_call_unfiltered(client, request, options, ret_reply, ret_error);
+}
+
+void kv_client_set_filter(struct kv_client *client, const struct kv_call_filter *filter)
+{
+    client->filter = filter;
+}
+
+const struct kv_call_filter *kv_client_filter(const struct kv_client *client)
+{
+    return client->filter;
 }
 
 void kv_reply_free(struct Kv__Reply *reply)

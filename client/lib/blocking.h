@@ -62,4 +62,24 @@ void kv_client_on_no_space(struct kv_client *client,
                            void (*fn)(void *arg, const char *text),
                            void *arg);
 
+/* Takes the place of kv_call() for one client, and so of each typed call that is one request or
+ * several. Watches and asynchronous calls do not pass it. */
+struct kv_call_filter {
+    int (*call)(const struct kv_call_filter *filter,
+                struct kv_client *client,
+                const Kv__Request *request,
+                const struct kv_call_options *options,
+                Kv__Reply **ret_reply,
+                struct kv_error *ret_error);
+};
+/* Borrows the filter; NULL: none. No other thread is in a call of the client. */
+void kv_client_set_filter(struct kv_client *client, const struct kv_call_filter *filter);
+const struct kv_call_filter *kv_client_filter(const struct kv_client *client);
+/* As kv_call() without a filter. */
+int kv_call_unfiltered(struct kv_client *client,
+                       const Kv__Request *request,
+                       const struct kv_call_options *options,
+                       Kv__Reply **ret_reply,
+                       struct kv_error *ret_error) KV_MUST_CHECK;
+
 #endif

@@ -17,7 +17,7 @@ static uint64_t hash_of(const char *text)
 }
 
 /* The key up to its first separator, that one included; one without a separator is itself. */
-static void prefix_of(struct kv_slice key, char text[KV_BUSY_PREFIX_BYTES])
+static void prefix_of(struct kv_slice key, const char *separators, char text[KV_BUSY_PREFIX_BYTES])
 {
     const char *bytes = (const char *)key.data;
     size_t size = 0;
@@ -27,19 +27,19 @@ static void prefix_of(struct kv_slice key, char text[KV_BUSY_PREFIX_BYTES])
         bool printable = bytes[i] >= 0x20 && bytes[i] < 0x7f;
 
         text[size++] = printable ? bytes[i] : '?';
-        if (printable && strchr(SEPARATORS, bytes[i])) {
+        if (printable && strchr(separators, bytes[i])) {
             break;
         }
     }
     text[size] = '\0';
 }
 
-void kv_busy_add(struct kv_busy *busy, struct kv_slice key)
+static void add(struct kv_busy *busy, struct kv_slice key, const char *separators)
 {
     struct kv_busy_prefix prefix = {.changes = 1};
 
     busy->total++;
-    prefix_of(key, prefix.text);
+    prefix_of(key, separators, prefix.text);
     prefix.hash = hash_of(prefix.text);
     for (size_t i = 0; i < busy->n_prefixes; i++) {
         if (busy->prefixes[i].hash == prefix.hash) {
@@ -52,6 +52,16 @@ void kv_busy_add(struct kv_busy *busy, struct kv_slice key)
         return;
     }
     busy->prefixes[busy->n_prefixes++] = prefix;
+}
+
+void kv_busy_add(struct kv_busy *busy, struct kv_slice key)
+{
+    add(busy, key, SEPARATORS);
+}
+
+void kv_busy_add_whole(struct kv_busy *busy, struct kv_slice name)
+{
+    add(busy, name, "");
 }
 
 static int by_changes(const void *a, const void *b)

@@ -21,6 +21,8 @@ struct kv_busy {
 };
 
 void kv_busy_add(struct kv_busy *busy, struct kv_slice key);
+/* The same for a name that is not cut at a separator. */
+void kv_busy_add_whole(struct kv_busy *busy, struct kv_slice name);
 /* Puts the busiest prefix first. */
 void kv_busy_sort(struct kv_busy *busy);
 void kv_busy_clear(struct kv_busy *busy);

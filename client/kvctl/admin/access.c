@@ -5,6 +5,7 @@
 #include "client/lib/bytes.h"
 #include "common/text/spelling.h"
 #include "proto/bytes.h"
+#include "proto/keyspace.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -185,8 +186,14 @@ const char *kvctl_mode_name(Kv__AuthMode mode)
 void kvctl_print_word(const struct kvctl *kvctl, FILE *out, struct kv_bytes word)
 {
     const uint8_t *bytes = word.data;
+    struct kv_slice name = kv_slice_of(word.data, word.size);
     bool is_plain = word.size > 0;
 
+    /* A key of a database has a zero byte, so it cannot be typed in any form. */
+    if (kvctl_shows_names(kvctl) && kv_keyspace_split(&name) > 0) {
+        kvctl_print_key(out, word, true);
+        return;
+    }
     if (!kvctl->in_shell) {
         kvctl_quote_for_bash(out, word);
         return;

@@ -30,7 +30,7 @@ void kvctl_warn_of_data_limit(struct kvctl *kvctl, struct kv_client *client, con
     fflush(kvctl->out);
     for (size_t i = 0; i < info.n_warnings; i++) {
         if (is_of_data_limit(info.warnings[i])) {
-            kvctl_print_line(kvctl->err, "%s: warning: %s", who, info.warnings[i]);
+            kvctl_tell(kvctl, who, "warning", info.warnings[i]);
         }
     }
     kv_node_info_free(&info);
@@ -115,7 +115,7 @@ print_warnings(struct kvctl *kvctl, const char *endpoint, const Kv__StatusResult
 {
     for (size_t i = 0; i < status->n_warnings; i++) {
         fflush(kvctl->out);
-        fprintf(kvctl->err, "%s: warning: %s\n", endpoint, status->warnings[i]);
+        kvctl_tell(kvctl, endpoint, "warning", status->warnings[i]);
     }
 }
 

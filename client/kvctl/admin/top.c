@@ -76,6 +76,7 @@ int kvctl_run_top(struct kvctl *kvctl)
 
     if (sample && busy && (code = kvctl_top_open(kvctl, sample)) == KVCTL_OK) {
         kvctl_interrupts_begin();
+        busy->by_name = kvctl_shows_names(kvctl);
         screen = kvctl->args.format == KVCTL_TEXT && kvctl_top_screen_begin(kvctl->out);
         code = rounds(kvctl, screen, sample, busy);
         if (screen) {

@@ -113,6 +113,7 @@ struct kvctl_top_busy {
     struct kv_watch *watch;   /* NULL: there is none */
     struct kv_busy counts;    /* since the last look */
     char error[160];          /* why nothing is counted; "" otherwise */
+    bool by_name;             /* databases and tables are counted by their names */
     bool is_refused;          /* the user may not read all keys: no other watch is tried */
 };
 /* Watches this shard only; 0: there are no shards. */

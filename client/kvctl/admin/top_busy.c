@@ -2,6 +2,9 @@
  * leaves to catch-up, and we look again from now on when that is too far behind: it is a sample. */
 #include "client/kvctl/admin/top.h"
 #include "client/kvctl/cli/login.h"
+#include "proto/names/key_name.h"
+
+#include <string.h>
 
 void kvctl_top_busy_open(struct kvctl *kvctl, unsigned shard, struct kvctl_top_busy *busy)
 {
@@ -27,6 +30,22 @@ void kvctl_top_busy_close(struct kvctl_top_busy *busy)
     busy->client = NULL;
 }
 
+/* A table is one prefix, also if its name has a dot. */
+static void count_change(struct kvctl_top_busy *busy, struct kv_slice key)
+{
+    uint8_t buffer[KV_BUSY_PREFIX_BYTES - 1];
+    struct kv_slice name = busy->by_name ? kv_key_name(key, buffer, sizeof buffer) : key;
+
+    if (name.data == buffer && kv_slice_has_prefix(name, kv_slice_str("[table "))) {
+        const uint8_t *end = memchr(buffer, ']', name.size);
+
+        name.size = end ? (size_t)(end - buffer) + 1 : name.size;
+        kv_busy_add_whole(&busy->counts, name);
+    } else {
+        kv_busy_add(&busy->counts, name);
+    }
+}
+
 void kvctl_top_busy_count(struct kvctl_top_busy *busy, int64_t until_ms)
 {
     int64_t now_ms = kvctl_now_ms();
@@ -42,7 +61,7 @@ void kvctl_top_busy_count(struct kvctl_top_busy *busy, int64_t until_ms)
             for (size_t i = 0; i < batch->n_events; i++) {
                 const struct kv_bytes key = batch->events[i].pair.key;
 
-                kv_busy_add(&busy->counts, kv_slice_of(key.data, key.size));
+                count_change(busy, kv_slice_of(key.data, key.size));
             }
             kv_event_batch_free(batch);
         } else if (status < 0) {

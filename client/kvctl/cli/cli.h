@@ -118,6 +118,7 @@ struct kvctl {
     const char *endpoints;
     struct kvctl_login *login; /* login.h; one for all lines of a shell */
     struct kv_client *client;
+    const struct kvctl_database *database; /* in which the command runs; NULL: the whole store */
     FILE *out;
     FILE *err;
     bool in_shell;  /* standard input has the shell's lines, not a value */
@@ -131,10 +132,16 @@ static inline bool kvctl_is_for_screen(const struct kvctl *kvctl)
     return kvctl->on_screen && (kvctl->args.table || !kvctl->args.set[KVCTL_OUTPUT]);
 }
 
+/* Tells whether the command prints the keys of databases and tables by name (client.c). */
+bool kvctl_shows_names(const struct kvctl *kvctl);
+
 /* Returns a writer for the command's output. */
 static inline struct kvctl_out kvctl_out_of(const struct kvctl *kvctl)
 {
-    return kvctl_out_to(kvctl->out, kvctl->args.format);
+    struct kvctl_out out = kvctl_out_to(kvctl->out, kvctl->args.format);
+
+    out.by_name = kvctl_shows_names(kvctl);
+    return out;
 }
 
 static inline struct kv_bytes kvctl_argument(const struct kvctl *kvctl, size_t i)
@@ -245,6 +252,9 @@ int kvctl_fail(struct kvctl *kvctl, const struct kv_error *error);
 int kvctl_fail_request(struct kvctl *kvctl,
                        const Kv__Request *request,
                        const struct kv_error *error);
+/* Prints "WHO: WHAT: MESSAGE" on standard error. On a terminal and in a database, the keys that the
+ * server quotes in its message appear by name. */
+void kvctl_tell(const struct kvctl *kvctl, const char *who, const char *what, const char *message);
 int kvctl_usage(struct kvctl *kvctl, const char *format, ...) KV_PRINTF(2, 3);
 enum kvctl_exit kvctl_exit_of(int status, bool writes);
 

@@ -66,6 +66,13 @@ int kvctl_ask(struct kv_client *client,
     return 0;
 }
 
+bool kvctl_shows_names(const struct kvctl *kvctl)
+{
+    /* In the databases from 1 on, the keys are names already. */
+    return kvctl_is_for_screen(kvctl) && kvctl->args.format == KVCTL_TEXT &&
+           !(kvctl->database && kvctl->database->number > 0);
+}
+
 void kvctl_print_number(const struct kvctl *kvctl, const char *name, uint64_t number)
 {
     struct kvctl_out out = kvctl_out_of(kvctl);

@@ -43,11 +43,22 @@ static void hint_at_password(const struct kvctl *kvctl)
     }
 }
 
+void kvctl_tell(const struct kvctl *kvctl, const char *who, const char *what, const char *message)
+{
+    char named[4 * KV_ERROR_MESSAGE_SIZE];
+
+    if (kvctl->database || kvctl_shows_names(kvctl)) {
+        kvctl_name_quoted_keys(message, named, sizeof named);
+        message = named;
+    }
+    kvctl_print_line(kvctl->err, "%s: %s: %s", who, what, message);
+}
+
 static int fail(struct kvctl *kvctl, const struct kv_error *error, bool writes)
 {
     const struct kvctl_command *command = kvctl->args.command;
     const char *name = kv_status_name(error->status);
-    char number[32];
+    char number[32], who[64];
 
     if (strcmp(name, "?") == 0) {
         snprintf(number, sizeof number, "code %d", -error->status); /* of a later server */
@@ -57,7 +68,8 @@ static int fail(struct kvctl *kvctl, const struct kv_error *error, bool writes)
     fflush(kvctl->out);
     /* In the shell the terminal has shown a ^C. */
     fputs(kvctl->in_shell && kvctl_interrupted() ? "\n" : "", kvctl->err);
-    kvctl_print_line(kvctl->err, "kvctl %s: %s: %s", command->name, name, error->message);
+    kv_format(who, sizeof who, "kvctl %s", command->name);
+    kvctl_tell(kvctl, who, name, error->message);
     if (error->status == KV_UNAUTHENTICATED) {
         hint_at_password(kvctl);
     }

@@ -161,7 +161,7 @@ struct hint {
 #define TRANSACTION "txn runs commands as one transaction, with compares; see kvctl help txn"
 #define BACKUP "each write is on disk before it is answered; snapshot save FILE makes a backup"
 #define LOGIN "--user NAME logs in; the terminal asks for the password"
-#define PREFIXES "kvd has one space of keys; use prefixes such as app/"
+#define DATABASE "write kvctl --db N, also for a shell"
 #define ENDPOINT "write --endpoints HOST:PORT"
 #define JOIN "start the new node with kvd --join HOST:PORT"
 #define LARGEST "usage shows the largest keys and prefixes"
@@ -192,8 +192,8 @@ static const struct hint command_hints[] = {
     {"evalsha_ro", "write evalsha --read-only"},
     {"fcall_ro", "write fcall --read-only"},
     {"sort_ro", "sort is a read, unless --store is given"},
-    {"select", PREFIXES},
-    {"move", PREFIXES},
+    {"select", DATABASE},
+    {"move", "dump and restore copy a key, each with its own --db N"},
     {"monitor", "watch --all prints each change; top shows the load"},
     {"psubscribe", "write subscribe --pattern GLOB"},
     {"pubsub", "topics lists the topics"},
@@ -231,7 +231,7 @@ static const struct hint option_hints[] = {
     {"--host", ENDPOINT},
     {"--port", ENDPOINT},
     {"-a", LOGIN},
-    {"-n", PREFIXES},
+    {"-n", DATABASE},
     {"-x", "the value - is standard input: put KEY -"},
     {"-v", "write --version"},
     {"--raw", RAW},

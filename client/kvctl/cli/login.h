@@ -5,6 +5,7 @@
 #define KV_KVCTL_LOGIN_H
 
 #include "client/kvctl/cli/cli.h"
+#include "client/kvctl/cli/database/database.h"
 #include "common/limits.h"
 
 /* --- password.c --- */
@@ -41,6 +42,8 @@ void kvctl_password_forget(struct kvctl_password *password);
 /* --- login.c --- */
 /* What the options of the connection and their variables say. Strings are borrowed from them. */
 struct kvctl_login {
+    bool has_database;
+    struct kvctl_database database;
     bool has_tls;
     struct kv_tls_options tls;
     const char *user; /* NULL: no login by password */

@@ -84,6 +84,7 @@ const struct kvctl_option kvctl_options[] = {
      "DATA-DIR",
      "be the administrator of the node with this data directory (KVCTL_LOCAL)"},
     {KVCTL_SHARD, "shard", NULL, 0, KVCTL_NUMBER, "N", "of a sharded cluster, use only this shard"},
+    {KVCTL_DB, "db", NULL, 0, KVCTL_STRING, "N", "use only Redis database N, 0 to 15 (KVCTL_DB)"},
     /* for some */
     {KVCTL_IF_ABSENT, "if-absent", NULL, 0, KVCTL_FLAG, NULL, "only if the key does not exist"},
     {KVCTL_IF_PRESENT, "if-present", NULL, 0, KVCTL_FLAG, NULL, "only if the key exists"},
@@ -764,7 +765,8 @@ const enum kvctl_option_id *const kvctl_connection_options = KVCTL_OPTIONS(KVCTL
                                                                            KVCTL_USER,
                                                                            KVCTL_PASSWORD_FILE,
                                                                            KVCTL_LOCAL_DIR,
-                                                                           KVCTL_SHARD);
+                                                                           KVCTL_SHARD,
+                                                                           KVCTL_DB);
 
 bool kvctl_options_have(const enum kvctl_option_id *list, size_t id)
 {

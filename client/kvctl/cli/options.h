@@ -20,6 +20,7 @@ enum kvctl_option_id {
     KVCTL_PASSWORD_FILE,
     KVCTL_LOCAL_DIR,
     KVCTL_SHARD,
+    KVCTL_DB,
     KVCTL_IF_ABSENT,
     KVCTL_IF_PRESENT,
     KVCTL_IF_REV,

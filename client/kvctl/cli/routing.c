@@ -1,5 +1,6 @@
 #include "client/kvctl/cli/routing.h"
 #include "client/kvctl/cli/cli.h"
+#include "client/kvctl/cli/database/database.h"
 #include "client/lib/blocking.h"
 #include "client/lib/driver_uv.h"
 #include "client/lib/shards/router.h"
@@ -30,11 +31,16 @@ static void look_inside(void *arg, struct kv_async *async)
 
 static struct look look_up(struct kv_client *client, const struct kv_range_spec *range)
 {
+    struct kv_range_spec stored = *range;
     struct look look = {0};
+    struct kv_arena arena;
 
-    if (kv_range_to_proto(range, &look.range, NULL) == 0) {
+    kv_arena_init(&arena, KV_REQUEST_BYTES_MAX);
+    if (kvctl_database_range(kvctl_database_of(client), &arena, &stored, NULL) == 0 &&
+        kv_range_to_proto(&stored, &look.range, NULL) == 0) {
         kv_client_do(client, look_inside, &look);
     }
+    kv_arena_deinit(&arena);
     return look;
 }
 
@@ -141,11 +147,11 @@ static Kv__Reply *make_reply(size_t n)
     return reply;
 }
 
-int kvctl_ask_each(struct kv_client *client,
-                   const Kv__Txn *requests,
-                   const struct kv_call_options *options,
-                   Kv__Reply **ret_reply,
-                   struct kv_error *ret_error)
+static int ask_each(struct kv_client *client,
+                    const Kv__Txn *requests,
+                    const struct kv_call_options *options,
+                    Kv__Reply **ret_reply,
+                    struct kv_error *ret_error)
 {
     struct calls *calls = calloc(1, sizeof *calls + requests->n_then * sizeof(struct call));
     Kv__Reply *reply = make_reply(requests->n_then);
@@ -171,6 +177,28 @@ int kvctl_ask_each(struct kv_client *client,
     }
     *ret_reply = reply;
     return 0;
+}
+
+int kvctl_ask_each(struct kv_client *client,
+                   const Kv__Txn *requests,
+                   const struct kv_call_options *options,
+                   Kv__Reply **ret_reply,
+                   struct kv_error *ret_error)
+{
+    const struct kvctl_database *database = kvctl_database_of(client);
+    Kv__Txn txn = *requests;
+    const Kv__Request *all = KVCTL_REQUEST(TXN, txn, &txn);
+    struct kv_arena arena;
+    int status;
+
+    kv_arena_init(&arena, KVCTL_DATABASE_ARENA_BYTES_MAX);
+    status = kvctl_database_request(database, &arena, &all, ret_error);
+    status = status ? status : ask_each(client, all->txn, options, ret_reply, ret_error);
+    if (status == 0) {
+        kvctl_database_reply(database, *ret_reply);
+    }
+    kv_arena_deinit(&arena);
+    return status;
 }
 
 int kvctl_ask_reads(struct kv_client *client,

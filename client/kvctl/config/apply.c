@@ -438,7 +438,8 @@ static void tell_too_large(const struct kvctl_plan *plan)
         return;
     }
     fputs("the change of ", err);
-    kvctl_print_escaped(err, (change->to ? change->to : change->from)->key);
+    kvctl_print_key(
+        err, (change->to ? change->to : change->from)->key, kvctl_shows_names(plan->kvctl));
     fputs(" is too large for a transaction\n", err);
 }
 
@@ -562,14 +563,14 @@ static int tell_changed(const struct kvctl_plan *plan)
 
         if ((found ? found->mod_revision : 0) != keys.entries[i].mod_revision) {
             fputs("  ", err);
-            kvctl_print_escaped(err, keys.entries[i].key);
+            kvctl_print_key(err, keys.entries[i].key, kvctl_shows_names(plan->kvctl));
             fputc('\n', err);
         }
     }
     for (size_t i = 0; i < now.n_entries && status == 0 && plan->scope; i++) {
         if (is_conflict(plan, &now.entries[i]) && !kvctl_document_find(&keys, now.entries[i].key)) {
             fputs("  ", err);
-            kvctl_print_escaped(err, now.entries[i].key);
+            kvctl_print_key(err, now.entries[i].key, kvctl_shows_names(plan->kvctl));
             fputc('\n', err);
         }
     }

@@ -208,13 +208,13 @@ static void print_all(FILE *file, char sign, const struct kvctl_entry *entry)
     }
 }
 
-static void print_change(FILE *file, const struct kvctl_change *change)
+static void print_change(FILE *file, const struct kvctl_change *change, bool by_name)
 {
     static const char signs[] = {[KVCTL_CREATE] = '+', [KVCTL_CHANGE] = '~', [KVCTL_REMOVE] = '-'};
     const struct kvctl_entry *entry = change->to ? change->to : change->from;
 
     fprintf(file, "%c ", signs[change->kind]);
-    kvctl_print_escaped(file, entry->key);
+    kvctl_print_key(file, entry->key, by_name);
     fputc(':', file);
     if (change->kind != KVCTL_CHANGE) {
         fputc(' ', file);
@@ -236,10 +236,10 @@ static void print_change(FILE *file, const struct kvctl_change *change)
     }
 }
 
-void kvctl_diff_print(const struct kvctl_diff *diff, FILE *file)
+void kvctl_diff_print(const struct kvctl_diff *diff, FILE *file, bool by_name)
 {
     for (size_t i = 0; i < diff->n_changes; i++) {
-        print_change(file, &diff->changes[i]);
+        print_change(file, &diff->changes[i], by_name);
     }
 }
 

@@ -36,7 +36,7 @@ int kvctl_diff_make(struct kv_arena *arena,
  * Returns their number. */
 size_t kvctl_diff_skip_leased(struct kvctl_diff *diff);
 /* + KEY: VALUE, - KEY: VALUE, ~ KEY with - and + lines below it. Long values are cut. */
-void kvctl_diff_print(const struct kvctl_diff *diff, FILE *file);
+void kvctl_diff_print(const struct kvctl_diff *diff, FILE *file, bool by_name);
 /* "changes":[{"key":...,"change":"create|change|delete","from":VALUE,"to":VALUE},...], whole
  * values. */
 void kvctl_diff_print_json(const struct kvctl_diff *diff, struct kvctl_out *out);

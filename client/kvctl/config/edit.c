@@ -193,7 +193,7 @@ static int apply(struct edit *edit)
     };
     int code;
 
-    kvctl_diff_print(&edit->diff, edit->kvctl->out);
+    kvctl_diff_print(&edit->diff, edit->kvctl->out, kvctl_shows_names(edit->kvctl));
     if (edit->diff.n_changes > 0 && !ask(edit, "apply?")) {
         fputs("nothing was applied\n", edit->kvctl->out);
         return keep_file(edit, KVCTL_NOT_MET);

@@ -1,4 +1,5 @@
 /* kvctl export, import and rollback: documents out of the cluster and into it. */
+#include "client/kvctl/cli/database/database.h"
 #include "client/kvctl/cli/file.h"
 #include "client/kvctl/cli/progress.h"
 #include "client/kvctl/cli/request.h"
@@ -447,6 +448,10 @@ static void warn_of_eviction(struct kvctl *kvctl, const struct kvctl_document *w
 {
     struct kvctl_exposure exposure = {.kvctl = kvctl};
 
+    /* In the other databases, only the keys that clients of Redis write are evicted. */
+    if (kvctl->database && kvctl->database->number > 0) {
+        return;
+    }
     for (size_t i = 0; i < wanted->n_entries; i++) {
         const struct kv_bytes key = wanted->entries[i].key;
 

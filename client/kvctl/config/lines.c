@@ -112,7 +112,9 @@ int kvctl_export_lines(struct kvctl *kvctl)
     if (kvctl->args.set[KVCTL_NOTATION]) {
         return kvctl_usage(kvctl, "export --lines has one format: leave out --format");
     }
-    if (range.kind == KV_RANGE_ALL && kvctl_list_libraries(kvctl, &export.libraries, &error) != 0) {
+    /* Libraries belong to no database. */
+    if (range.kind == KV_RANGE_ALL && !kvctl->database &&
+        kvctl_list_libraries(kvctl, &export.libraries, &error) != 0) {
         return kvctl_fail(kvctl, &error);
     }
     kvctl_progress_begin(&export.progress, kvctl, "keys exported");

@@ -59,7 +59,7 @@ int kvctl_plan_run(const struct kvctl_plan *plan)
     int code = KVCTL_OK;
 
     if ((set[KVCTL_DIFF] || set[KVCTL_DRY_RUN]) && !json) {
-        kvctl_diff_print(plan->diff, plan->kvctl->out);
+        kvctl_diff_print(plan->diff, plan->kvctl->out, kvctl_shows_names(plan->kvctl));
     }
     if (applied) {
         code = kvctl_plan_apply(plan, &revision);

@@ -80,6 +80,16 @@ static int fill_randomkey(struct kvctl_call *call)
     return kvctl_range_message(call, command->ranges);
 }
 
+static int print_randomkey(struct kvctl_call *call, const Kv__Reply *reply)
+{
+    if (!call->out.by_name || reply->key_random->n_elements == 0) {
+        return kvctl_show_element(call, reply);
+    }
+    kvctl_out_stored_key(
+        kvctl_show_begin(call), "element", kv_bytes_of_proto(reply->key_random->elements[0]));
+    return kvctl_show_end(call, reply);
+}
+
 /* ---------------------------------------------------------------- the past */
 
 static void show_version_in_json(struct kvctl_out *out, const Kv__KeyVersion *version)
@@ -357,7 +367,7 @@ static const struct kvctl_command key_commands[] = {
      .example = "kvctl randomkey --prefix user:",
      .request = KV__REQUEST__COMMAND_KEY_RANDOM,
      .fill = fill_randomkey,
-     .print = kvctl_show_element},
+     .print = print_randomkey},
     {.name = "touch",
      .arguments = "KEY...",
      .summary = "raise the version of keys",

@@ -1,4 +1,5 @@
 /* kvctl's commands on ranges: range, ls, keys, scan, count, del. */
+#include "client/kvctl/cli/database/database.h"
 #include "client/kvctl/cli/progress.h"
 #include "client/kvctl/config/config.h"
 #include "client/kvctl/data/data.h"
@@ -173,7 +174,9 @@ static void print_row(const struct kvctl *kvctl,
         return;
     }
     kvctl_out_begin(out, NULL);
-    (keys_only ? kvctl_out_key : kvctl_out_label)(out, "key", pair->key);
+    if (keys_only || out->format != KVCTL_VALUE) {
+        kvctl_out_stored_key(out, "key", pair->key);
+    }
     if (kvctl->in_table) {
         kvctl_out_string(out, "type", kv_type_name(pair->type));
         kvctl_out_i64(out, "revision", pair->mod_revision);
@@ -510,7 +513,11 @@ static bool confirm_all(struct kvctl *kvctl)
     if (!kvctl->args.set[KVCTL_ALL] || kvctl->args.set[KVCTL_YES] || !is_interactive(kvctl)) {
         return true;
     }
-    fprintf(kvctl->err, "Delete all keys of the cluster at %s? [y/N] ", kvctl->endpoints);
+    fputs("Delete all keys of ", kvctl->err);
+    if (kvctl->database) {
+        fprintf(kvctl->err, "database %u of ", kvctl->database->number);
+    }
+    fprintf(kvctl->err, "the cluster at %s? [y/N] ", kvctl->endpoints);
     fflush(kvctl->err);
     if (getline(&answer, &size, stdin) > 0) {
         agreed = strcasecmp(answer, "y\n") == 0 || strcasecmp(answer, "yes\n") == 0;

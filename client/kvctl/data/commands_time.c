@@ -197,7 +197,8 @@ static int print_info(struct kvctl_call *call, const Kv__Reply *reply)
     kvctl_out_begin_list(out, "keys");
     for (size_t i = 0; i < info->n_keys; i++) {
         kvctl_out_begin(out, NULL);
-        kvctl_out_bytes(out, "key", kv_bytes_of_proto(info->keys[i]));
+        (out->by_name ? kvctl_out_stored_key
+                      : kvctl_out_bytes)(out, "key", kv_bytes_of_proto(info->keys[i]));
         kvctl_out_end(out);
     }
     kvctl_out_end_list(out);

@@ -394,13 +394,17 @@ print_reply(struct kvctl_out *out, struct kvctl_operation *operation, const Kv__
 }
 
 /* Prints the operation's words, and below them its reply. Without memory the reply is left out. */
-static void
-print_text_reply(FILE *file, size_t i, struct kvctl_operation *operation, const Kv__Reply *reply)
+static void print_text_reply(const struct kvctl_out *to,
+                             size_t i,
+                             struct kvctl_operation *operation,
+                             const Kv__Reply *reply)
 {
+    FILE *file = to->file;
     char *text = NULL;
     size_t size = 0;
     struct kvctl_out out = kvctl_out_to(open_memstream(&text, &size), KVCTL_TEXT);
 
+    out.by_name = to->by_name;
     if (out.file) {
         print_reply(&out, operation, reply);
         size = fclose(out.file) == 0 ? size : 0;
@@ -442,7 +446,7 @@ static int print_replies(struct kvctl_out *out, const struct kvctl_txn *txn, con
     kvctl_out_begin_list(out, "replies");
     for (size_t i = 0; i < result->n_replies && operation; i++, operation = operation->next) {
         if (out->format == KVCTL_TEXT) {
-            print_text_reply(out->file, i, operation, result->replies[i]);
+            print_text_reply(out, i, operation, result->replies[i]);
         } else {
             print_reply(out, operation, result->replies[i]);
         }

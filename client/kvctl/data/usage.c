@@ -283,7 +283,7 @@ static void write_usage(const struct usage *usage)
     kvctl_out_end(&out);
 }
 
-static void print_row(FILE *table, const struct row *row, uint64_t total_bytes)
+static void print_row(FILE *table, const struct row *row, uint64_t total_bytes, bool by_name)
 {
     struct kv_slice name = row->name;
     const unsigned database = kv_keyspace_split(&name);
@@ -298,12 +298,12 @@ static void print_row(FILE *table, const struct row *row, uint64_t total_bytes)
     if (row->type != KV_TYPE_NONE) {
         fprintf(table, "%s\t", kv_type_name(row->type));
     }
-    if (database > 0) {
+    if (database > 0 && !by_name) {
         fprintf(table, "(db %u) ", database);
     } else {
         name = row->name;
     }
-    kvctl_print_escaped(table, kv_bytes_of(name.data, name.size));
+    kvctl_print_key(table, kv_bytes_of(name.data, name.size), by_name);
     fputc('\n', table);
 }
 
@@ -314,7 +314,7 @@ static void print_ranking(struct usage *usage, const char *titles, const struct 
 
     fputs(ranking->n > 0 ? "\n" : "", out);
     for (size_t i = 0; table && i < ranking->n; i++) {
-        print_row(table, &ranking->rows[i], usage->total.bytes);
+        print_row(table, &ranking->rows[i], usage->total.bytes, kvctl_shows_names(usage->kvctl));
     }
     usage->no_memory |= (!table || fclose(table) != 0) && !ferror(out);
 }

@@ -1,4 +1,5 @@
 /* kvctl watch: events to lines, or to commands. */
+#include "client/kvctl/cli/database/database.h"
 #include "client/kvctl/data/data.h"
 #include "client/kvctl/process/process.h"
 
@@ -124,10 +125,22 @@ static int tell(struct kvctl *kvctl, const struct kv_event_batch *batch, int64_t
     int code = KVCTL_OK;
 
     for (size_t i = 0; i < batch->n_events && code == KVCTL_OK && *left > 0; i++) {
+        struct kv_event event = batch->events[i];
+        struct kvctl_out out = kvctl_out_of(kvctl);
+        struct kv_pair previous;
+
+        if (!kvctl_database_name(kvctl->database, &event.pair.key)) {
+            continue;
+        }
+        if (event.previous) {
+            previous = *event.previous;
+            (void)kvctl_database_name(kvctl->database, &previous.key);
+            event.previous = &previous;
+        }
         if (kvctl->args.set[KVCTL_EXEC]) {
-            code = exec_event(kvctl, &batch->events[i]);
+            code = exec_event(kvctl, &event);
         } else {
-            kvctl_print_event(kvctl->out, &batch->events[i], kvctl->args.format);
+            kvctl_out_event(&out, &event);
         }
         --*left;
         if (kvctl_interrupted()) {
@@ -170,14 +183,20 @@ static int ask_started(void *watch, unsigned timeout_ms, struct kv_error *ret_er
 int kvctl_run_watch(struct kvctl *kvctl)
 {
     struct kv_watch_options options;
-    struct kv_watch *watch;
+    struct kv_watch *watch = NULL;
     struct kv_error error;
+    struct kv_arena arena;
     int code = make_options(kvctl, &options);
+    int status;
 
     if (code != KVCTL_OK) {
         return code;
     }
-    if (kv_watch_open(kvctl->client, &options, &watch, &error) < 0) {
+    kv_arena_init(&arena, KV_REQUEST_BYTES_MAX);
+    status = kvctl_database_range(kvctl->database, &arena, &options.range, &error);
+    status = status ? status : kv_watch_open(kvctl->client, &options, &watch, &error);
+    kv_arena_deinit(&arena);
+    if (status < 0) {
         return kvctl_fail(kvctl, &error);
     }
     kvctl_interrupts_begin();

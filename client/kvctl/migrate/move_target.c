@@ -290,8 +290,10 @@ void kvctl_move_flush(struct kvctl_move *move)
         write_journal(move, true);
         for (struct kvctl_move_write *write = first; write && kvctl_move_goes_on(move);
              write = write->next) {
-            const struct kvctl_batch_entry entry = {
-                &write->request, kvctl_call_options(move->kvctl), on_outcome, write};
+            const struct kvctl_batch_entry entry = {.request = &write->request,
+                                                    .options = kvctl_call_options(move->kvctl),
+                                                    .done = on_outcome,
+                                                    .arg = write};
 
             if (kvctl_batch_add(move->batch, &entry, kv_proto_size(&write->request.base))) {
                 kvctl_batch_run(move->batch);

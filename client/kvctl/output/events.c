@@ -52,18 +52,18 @@ static void print_changes(FILE *file, const struct kv_event *event)
     }
 }
 
-static void print_text(FILE *file, const struct kv_event *event)
+static void print_text(FILE *file, const struct kv_event *event, bool by_name)
 {
     fprintf(file, "%" PRId64 "\t%s\t", event->pair.mod_revision, kv_event_kind_name(event->kind));
-    kvctl_print_escaped(file, event->pair.key);
+    kvctl_print_key(file, event->pair.key, by_name);
     if (event->kind == KV_EVENT_PUT) {
         fputc('\t', file);
-        kvctl_print_text_value(file, &event->pair);
+        kvctl_print_value(file, &event->pair, by_name);
         print_changes(file, event);
     }
     if (event->previous) {
         fputs("\t(before: ", file);
-        kvctl_print_text_value(file, event->previous);
+        kvctl_print_value(file, event->previous, by_name);
         fputc(')', file);
     }
     fputc('\n', file);
@@ -159,17 +159,22 @@ static void write_event(struct kvctl_out *out, const struct kv_event *event)
     kvctl_out_end(out);
 }
 
+void kvctl_out_event(struct kvctl_out *out, const struct kv_event *event)
+{
+    if (out->format == KVCTL_JSON) {
+        write_event(out, event);
+    } else if (out->format == KVCTL_TEXT) {
+        print_text(out->file, event, out->by_name);
+    } else {
+        kvctl_out_pair(out, NULL, &event->pair, false);
+    }
+}
+
 void kvctl_print_event(FILE *file, const struct kv_event *event, enum kvctl_format format)
 {
     struct kvctl_out out = kvctl_out_to(file, format);
 
-    if (format == KVCTL_JSON) {
-        write_event(&out, event);
-    } else if (format == KVCTL_TEXT) {
-        print_text(file, event);
-    } else {
-        kvctl_out_pair(&out, NULL, &event->pair, false);
-    }
+    kvctl_out_event(&out, event);
 }
 
 void kvctl_print_message(struct kvctl_out *out, const struct kv_message *message)

@@ -39,6 +39,17 @@ void kvctl_print_score(FILE *file, double score);
 /* At most 32 bytes. */
 void kvctl_format_score(double score, char *ret_text, size_t size);
 
+/* --- names.c --- */
+/* Tells whether it is a key of a database or table. */
+bool kvctl_has_name(struct kv_bytes key);
+/* As kvctl_print_escaped(). With `by_name`, such a key appears as its name, and a plain key that
+ * begins like a name gets a backslash. */
+void kvctl_print_key(FILE *file, struct kv_bytes key, bool by_name);
+/* As kvctl_print_text_value(). With `by_name`, the value of an index entry is its item's name. */
+void kvctl_print_value(FILE *file, const struct kv_pair *pair, bool by_name);
+/* Copies a server's message, with names in place of the encoded keys that it quotes. */
+void kvctl_name_quoted_keys(const char *message, char *ret_text, size_t size);
+
 /* --- writer.c --- */
 /* The writer of results. The same calls give JSON, or lines of cells with tabs between them:
  *
@@ -54,6 +65,7 @@ struct kvctl_out {
     FILE *file;
     enum kvctl_format format;
     bool is_exact; /* the caller may set it: --output value has no line ends */
+    bool by_name;  /* the caller may set it for text: see kvctl_print_key() */
     struct kv_json_writer json;
     size_t depth;        /* open objects and lists */
     size_t hidden_depth; /* of the object whose further members are no cells; 0: none */
@@ -97,6 +109,8 @@ void kvctl_out_bytes(struct kvctl_out *out, const char *name, struct kv_bytes by
 void kvctl_out_key(struct kvctl_out *out, const char *name, struct kv_bytes bytes);
 /* The same as a key, but --output value leaves it out. */
 void kvctl_out_label(struct kvctl_out *out, const char *name, struct kv_bytes bytes);
+/* The same as a key, for a key of the store that the user has not typed. */
+void kvctl_out_stored_key(struct kvctl_out *out, const char *name, struct kv_bytes key);
 /* Writes an object with all that is known of a key, or a cell with what the key holds. */
 void kvctl_out_pair(struct kvctl_out *out,
                     const char *name,
@@ -108,6 +122,7 @@ void kvctl_out_pair_members(struct kvctl_out *out, const struct kv_pair *pair, b
 /* --- events.c --- */
 struct kv_event;
 struct kv_message;
+void kvctl_out_event(struct kvctl_out *out, const struct kv_event *event);
 void kvctl_print_event(FILE *file, const struct kv_event *event, enum kvctl_format format);
 void kvctl_print_message(struct kvctl_out *out, const struct kv_message *message);
 

@@ -233,6 +233,15 @@ void kvctl_out_label(struct kvctl_out *out, const char *name, struct kv_bytes by
     }
 }
 
+void kvctl_out_stored_key(struct kvctl_out *out, const char *name, struct kv_bytes key)
+{
+    if (!out->by_name) {
+        kvctl_out_key(out, name, key);
+    } else if (begin_cell(out)) {
+        kvctl_print_key(out->file, key, true);
+    }
+}
+
 void kvctl_out_pair_members(struct kvctl_out *out, const struct kv_pair *pair, bool keys_only)
 {
     kvctl_out_key(out, "key", pair->key);
@@ -267,9 +276,12 @@ void kvctl_out_pair(struct kvctl_out *out,
                     bool keys_only)
 {
     if (out->format != KVCTL_JSON) {
-        if (begin_cell(out)) {
-            (out->format == KVCTL_TEXT ? kvctl_print_text_value : kvctl_print_raw_value)(out->file,
-                                                                                         pair);
+        const bool is_cell = begin_cell(out);
+
+        if (is_cell && out->format == KVCTL_TEXT) {
+            kvctl_print_value(out->file, pair, out->by_name);
+        } else if (is_cell) {
+            kvctl_print_raw_value(out->file, pair);
         }
         end_value(out, name);
         return;

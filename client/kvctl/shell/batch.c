@@ -2,6 +2,7 @@
  * would come in any order. The next round begins with the first request that has no final answer.
  * A round of one request has the retries and the deadline of any call, and its outcome is final. */
 #include "client/kvctl/shell/batch.h"
+#include "client/kvctl/cli/database/database.h"
 #include "client/kvctl/cli/routing.h"
 #include "client/lib/blocking.h"
 #include "client/lib/core/session.h"
@@ -513,11 +514,11 @@ static void send_first(struct kvctl_batch *batch)
     struct item *item = &batch->items[batch->head];
 
     if (item->kind == KIND_OTHER) {
-        item->status = kv_call(batch->kvctl->client,
-                               item->entry.request,
-                               &item->entry.options,
-                               &item->reply,
-                               &item->error);
+        item->status = kv_call_unfiltered(batch->kvctl->client,
+                                          item->entry.request,
+                                          &item->entry.options,
+                                          &item->reply,
+                                          &item->error);
         item->is_final = true;
     } else if (!is_stamped(item) || need_session(batch, item)) {
         run_round(batch);
@@ -529,6 +530,7 @@ static void deliver_first(struct kvctl_batch *batch, bool is_skipped)
     struct item *item = &batch->items[batch->head++];
     const struct kvctl_outcome outcome = {is_skipped, item->status, item->reply, &item->error};
 
+    kvctl_database_reply(item->entry.database, item->reply);
     item->entry.done(item->entry.arg, &outcome);
     forget_reply(item);
 }

@@ -19,6 +19,7 @@ struct kvctl_outcome {
 
 struct kvctl_batch_entry {
     const Kv__Request *request; /* borrowed until `done`; NULL: only `done` is called, in order */
+    const struct kvctl_database *database; /* the reply gets its names; NULL: none */
     struct kv_call_options options;
     /* Called once, from kvctl_batch_run(). Borrows the outcome. */
     void (*done)(void *arg, const struct kvctl_outcome *outcome);

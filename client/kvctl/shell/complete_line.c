@@ -279,8 +279,10 @@ static void add_keys(struct completion *completion)
     kvctl.out = kvctl.err;
     kvctl.args.command = kvctl_find_command("ls");
     take_connection(&completion->line, &kvctl.args);
-    if (kvctl_login_prepare(&kvctl) == KVCTL_OK &&
+    if (kvctl_database_choose(&kvctl) == KVCTL_OK && kvctl_login_prepare(&kvctl) == KVCTL_OK &&
         kvctl_open(&kvctl, kvctl.endpoints, &walk.client) == KVCTL_OK) {
+        kvctl.client = walk.client;
+        kvctl_database_enter(&kvctl, kvctl_database_for(&kvctl));
         walk_keys(&walk);
         kv_client_close(walk.client);
     }

@@ -1,5 +1,6 @@
 /* The commands of redis in kvctl pipe. The nodes' own front of redis reads and translates them, and
  * words their errors. So they mean what they mean on the Redis port, which need not be open. */
+#include "client/kvctl/cli/database/database.h"
 #include "client/kvctl/shell/script.h"
 #include "proto/commands.h"
 #include "proto/eviction.h"
@@ -421,6 +422,9 @@ void kvctl_script_run_redis(struct kvctl_script *script)
     redis->host.now_ns = now_ns;
     kv_redis_host_init(&redis->host);
     kv_redis_client_init(&redis->client, &redis->host, 1);
+    if (script->own.database) {
+        redis->client.database = script->own.database->number;
+    }
     /* As `kvctl publish`, which keeps the message. */
     redis->client.lacks_channels = true;
     kv_buf_init(&redis->answer, ANSWER_BYTES_MAX);

@@ -74,20 +74,28 @@ static bool add(struct command *command, size_t line_bytes)
 {
     struct kvctl_script *script = command->script;
     struct kvctl_call *call = &command->call;
-    struct kvctl_batch_entry entry = {
-        .options = kvctl_call_options(&command->kvctl), .done = on_done, .arg = command};
+    struct kvctl_batch_entry entry = {.database = command->kvctl.database,
+                                      .options = kvctl_call_options(&command->kvctl),
+                                      .done = on_done,
+                                      .arg = command};
+    const Kv__Request *request = &call->request;
+    struct kv_error error;
 
     command->kvctl.in_shell = true;
     command->kvctl.err = script->notes;
     *call = (struct kvctl_call){
         .kvctl = &command->kvctl, .args = &command->kvctl.args, .arena = &script->arena};
     command->fill_code = kvctl_fill(call);
+    if (command->fill_code == KVCTL_OK &&
+        kvctl_database_request(entry.database, &script->arena, &request, &error) < 0) {
+        command->fill_code = kvctl_fail(&command->kvctl, &error);
+    }
     if (command->fill_code != KVCTL_OK) {
         command->message = take_notes(script);
     } else if (call->wait_ms > 0) {
         return false;
     } else {
-        entry.request = &call->request;
+        entry.request = request;
     }
     kvctl_script_add(script, &entry, line_bytes + call->value_bytes);
     return true;
@@ -166,7 +174,10 @@ static void run_words(struct kvctl_script *script, struct kv_slice line, struct 
     command->script = script;
     command->line = script->line;
     if (parse(command, &words)) {
-        if (is_one_request(args) && add(command, line.size)) {
+        /* Only the shell's own path refuses a command, or runs it outside of the database. */
+        if (is_one_request(args) &&
+            kvctl_database_for(&command->kvctl) == command->kvctl.database &&
+            add(command, line.size)) {
             return;
         }
         stays = args->command && args->command->stays;

@@ -52,6 +52,7 @@ static void reconnect(struct kvctl_shell *shell)
     if (kvctl_open(kvctl, kvctl->endpoints, &client) == KVCTL_OK) {
         kv_client_close(kvctl->client);
         kvctl->client = client;
+        kvctl_database_enter(kvctl, kvctl->database);
     }
 }
 
@@ -82,7 +83,8 @@ static int run_words(struct kvctl_shell *shell, const struct kvctl_line *line, c
     } else if (one.args.command && one.args.command->run == kvctl_run_shell) {
         code = kvctl_usage(&one, "this is already a shell");
     } else {
-        code = dispatch(shell, &one);
+        code = kvctl_database_check(&one);
+        code = code ? code : dispatch(shell, &one);
     }
     kvctl_args_free(&one.args);
     if (one.login->has_new_password) {

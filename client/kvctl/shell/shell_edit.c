@@ -39,7 +39,8 @@ static void make_prompt(struct editor *editor)
     struct kv_call_options options = {.deadline_ms = STATUS_MS};
     struct kv_node_info info;
     const int status = kv_status(editor->shell->kvctl->client, &options, &info, NULL);
-    char leader[40];
+    const struct kvctl_database *chosen = editor->shell->kvctl->database;
+    char leader[40], database[16] = "";
     bool serving;
 
     if (status < 0) {
@@ -55,14 +56,18 @@ static void make_prompt(struct editor *editor)
     } else if (info.leader_id == info.node_id) {
         snprintf(leader, sizeof leader, "leads");
     }
+    if (chosen) {
+        snprintf(database, sizeof database, " [db %u]", chosen->number);
+    }
     serving = strcmp(info.state, "serving") == 0 || strcmp(info.state, "no-leader") == 0;
     snprintf(editor->prompt,
              sizeof editor->prompt,
-             "kvd:%llu (%s%s%.20s)> ",
+             "kvd:%llu (%s%s%.20s)%s> ",
              (unsigned long long)info.node_id,
              leader,
              serving ? "" : ", ",
-             serving ? "" : info.state);
+             serving ? "" : info.state,
+             database);
     kv_node_info_free(&info);
 }
 

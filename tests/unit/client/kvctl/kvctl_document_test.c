@@ -398,7 +398,7 @@ static void test_diff(void **state)
     assert_int_equal(diff.n[KVCTL_CHANGE], 3);
     assert_int_equal(diff.n[KVCTL_REMOVE], 2);
     file = open_memstream(&text, &size);
-    kvctl_diff_print(&diff, file);
+    kvctl_diff_print(&diff, file, false);
     fclose(file);
     assert_string_equal(text,
                         "- a: 1\n"
