@@ -134,8 +134,8 @@ struct kv_redis_host {
     void (*release_map)(const struct kv_redis_map *map);
     /* NULL: the clients have no sockets. */
     struct kv_redis_usage (*usage)(const struct kv_redis_client *client);
-    /* On the client's thread, after its name has changed. May be NULL. */
-    void (*renamed)(struct kv_redis_client *client);
+    /* On the client's thread: shows its present name and buffers to others. May be NULL. */
+    void (*show)(struct kv_redis_client *client);
     /* Answers SLOWLOG or COMMANDLOG. NULL, as are then the limits: there are no logs. */
     void (*use_log)(struct kv_redis_call *call, struct kv_redis_log_use use);
     struct kv_redis_log_limits logs[KV_REDIS_LOGS];

@@ -71,11 +71,13 @@ struct kv_net_request {
     uint64_t id;
     struct kv_net_request *next_by_id; /* in its struct kv_id_table */
     uint64_t arrived_ns;
-    uint64_t limited_ns;     /* that it has waited for permits before */
+    uint64_t waited_ns;      /* before that, in its connection; ... */
+    uint64_t limited_ns;     /* ... of this, for permits */
     uint64_t answered_bytes; /* so far */
     struct kv_trace *trace;  /* of its call, or NULL */
     uint32_t held_bytes;     /* in its connection's request_bytes; 0: it is not counted there */
     uint16_t command;
+    enum kv_queue_reason wait_reason; /* of the rest of waited_ns */
     bool is_stream;
     bool is_subscription;
     bool is_part;    /* of a call, which counts as the client's request */

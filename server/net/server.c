@@ -610,8 +610,8 @@ static struct kv_server *new_server(const struct kv_server_options *options)
         server->threads[i].wake.fd = -1;
         server->threads[i].dirty_end = &server->threads[i].dirty;
     }
-    server->activity =
-        options->logins_of ? options->logins_of->activity : kv_activity_new(options->config);
+    server->activity = options->logins_of ? options->logins_of->activity
+                                          : kv_activity_new(options->node_id, options->logs_keys);
     uv_mutex_init(&server->lock);
     atomic_init(&server->status_version, 1);
     return server;

@@ -34,7 +34,8 @@ struct kv_server_options {
     struct kv_server *logins_of; /* its users and its node serve here; NULL: this one */
     struct kv_audit_log *audit;  /* borrowed; NULL: none, or that of logins_of */
     const char *version;
-    bool is_sharded; /* the option `sharded` */
+    uint64_t node_id;
+    bool is_sharded, logs_keys; /* the options `sharded` and `log-keys` */
     uint64_t (*now_ns)(void);
     /* 0: as in limits.h */
     unsigned hello_timeout_ms, frame_timeout_ms, linger_ms;

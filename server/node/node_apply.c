@@ -28,6 +28,7 @@ static void on_reply(void *arg, Kv__Reply *reply)
     struct reply_target *target = arg;
 
     target->node->slice.op = NULL;
+    target->node->slice.request = NULL;
     if (target->node->unfit_index != 0 || target->node->dead) {
         kv_node_fail(
             target->node,
@@ -112,7 +113,9 @@ run(struct kv_node *node, const Kv__Request *request, size_t size, struct kv_op 
     }
     kv_node_begin_command(node, op, request, size);
     began_ns = node->busy.since_ns;
+    node->slice.request = request;
     is_done = kv_machine_execute(node->machine, request, op ? on_reply : NULL, op ? &target : NULL);
+    node->slice.request = NULL;
     kv_node_end_command(node);
     if (!op && node->busy.n_small == 0 && !kv_work_is_small(request, size)) {
         kv_node_name_command(

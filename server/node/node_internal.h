@@ -49,6 +49,7 @@ struct kv_apply_slice {
     struct kv_slice data;
     struct kv_proposal proposal; /* without slots: the entry is not ours */
     const struct kv_op *op;      /* whose request the machine is running: only its reply ends it */
+    const Kv__Request *request;  /* that the machine is running, or NULL */
     int64_t noted_revision;      /* up to which live watches have its events */
     bool has_paused;
     bool is_hurried; /* it pauses no more */

@@ -19,6 +19,12 @@ static void steps_used(void *arg)
     if (node->options.apply_pause_steps > 0 ||
         kv_node_now_ns(node) > node->busy.began_ns + KV_APPLY_SLICE_NS) {
         KV_REACHED("apply-pauses");
+        if (node->slice.request) {
+            kv_node_name_command(node,
+                                 node->slice.request,
+                                 node->slice.op,
+                                 kv_node_now_ns(node) - node->busy.since_ns);
+        }
         node->slice.has_paused = true;
         kv_fiber_pause();
         node->busy.command = command;

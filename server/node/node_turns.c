@@ -11,7 +11,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum { SMALL_TOGETHER = 16, LOG_INTERVAL_MS = 1000, NAMED_NS_MIN = 1000000 };
+enum { SMALL_TOGETHER = 16, LOG_INTERVAL_MS = 1000, NAMED_NS_MIN = KV_SLOW_TURN_NS / 4 };
 
 /* 2 ms is what no operation is meant to exceed. */
 const uint64_t kv_turn_bounds_ns[KV_TURN_BUCKETS] = {

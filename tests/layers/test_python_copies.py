@@ -13,6 +13,7 @@ from kvd.core import call, limits
 
 # Commands without a method, with the reason.
 NOT_FOR_PROGRAMS = {
+    "activity": "it is for kvctl and the console",
     "restored": "nodes alone send it",
     "session_park": "nodes alone send it",
     "cache_use": "nodes alone send it",

@@ -59,8 +59,8 @@ bool kv_redis_set_name(struct kv_redis_call *call, uint32_t word, char *name)
     memcpy(name, given.data, given.size);
     name[given.size] = '\0';
     call->host->unlock(call->host->arg);
-    if (is_name && call->host->renamed) {
-        call->host->renamed(call->client);
+    if (is_name && call->host->show) {
+        call->host->show(call->client);
     }
     return true;
 }

@@ -123,12 +123,20 @@ static void write_clients(struct kv_redis_call *call, struct kv_buf *lines, int 
     kv_buf_deinit(lines);
 }
 
+static void show_caller(struct kv_redis_call *call)
+{
+    call->client->shown = call->command;
+    if (call->host->show) {
+        call->host->show(call->client);
+    }
+}
+
 void kv_redis_translate_client_info(struct kv_redis_call *call)
 {
     struct kv_buf lines;
     int status;
 
-    call->client->shown = call->command;
+    show_caller(call);
     kv_buf_init(&lines, LINE_BYTES_MAX);
     call->host->lock(call->host->arg);
     status = append_client(&lines, call->client, call->host->now_ns());
@@ -533,7 +541,7 @@ static void run_selection(struct kv_redis_call *call,
     Kv__ElementsResult nothing = KV__ELEMENTS_RESULT__INIT;
     Kv__Reply reply = KV__REPLY__INIT;
 
-    call->client->shown = call->command;
+    show_caller(call);
     reply.key_random = &nothing;
     if (call->client->is_wide && !call->client->runs_exec) {
         kv_redis_ask_for_clients(call, step);

@@ -264,8 +264,8 @@ void kv_redis_translate_reset(struct kv_redis_call *call)
     client->host->lock(client->host->arg);
     client->name[0] = '\0';
     client->host->unlock(client->host->arg);
-    if (client->host->renamed) {
-        client->host->renamed(client);
+    if (client->host->show) {
+        client->host->show(client);
     }
     kv_redis_write_text(call->out, "RESET");
 }

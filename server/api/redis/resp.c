@@ -405,7 +405,6 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
     int64_t size = 0;
     int status;
 
-    kv_resp_note_usage(resp);
     kv_resp_find_user(resp);
     status = go_on(resp);
     if (in.size == 0 && (resp->spared.n > 0 || resp->lacks_watch) &&
@@ -436,6 +435,9 @@ static int64_t take(struct kv_conn *conn, struct kv_slice in, struct kv_error *r
     }
     size = kv_pipeline_end_take(conn, status ? status : size, ret_error);
     conn->is_busy = conn->is_busy || is_held(resp);
+    if (size == 0 || conn->is_busy) {
+        kv_resp_note_usage(resp);
+    }
     return size;
 }
 

@@ -297,10 +297,12 @@ static struct kv_redis_usage usage_of(const struct kv_redis_client *client)
                                    .total_bytes = buffers->total_bytes};
 }
 
-static void on_renamed(struct kv_redis_client *client)
+static void show(struct kv_redis_client *client)
 {
-    kv_client_set_name(&KV_CONTAINER_OF(client, struct resp_conn, client)->conn,
-                       kv_slice_str(client->name));
+    struct resp_conn *resp = KV_CONTAINER_OF(client, struct resp_conn, client);
+
+    kv_client_set_name(&resp->conn, kv_slice_str(client->name));
+    kv_resp_note_usage(resp);
 }
 
 /* ---------------------------------------------------------------- the API */
@@ -321,7 +323,7 @@ static void open_host(struct kv_server *server)
                                    .hold_map = hold_map,
                                    .release_map = release_map,
                                    .usage = usage_of,
-                                   .renamed = on_renamed,
+                                   .show = show,
                                    .check_setting = check_setting,
                                    .is_overfull = is_overfull,
                                    .check_in_steps = check_in_steps,

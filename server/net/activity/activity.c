@@ -6,7 +6,6 @@
 #include "common/log.h"
 #include "proto/activity/join.h"
 #include "proto/bytes.h"
-#include "server/config/config.h"
 #include "server/net/net_internal.h"
 
 #include <stdlib.h>
@@ -14,13 +13,13 @@
 
 enum { TICK_MS_MIN = 400 }; /* a thread may tick much more often */
 
-struct kv_activity *kv_activity_new(const struct kv_config *config)
+struct kv_activity *kv_activity_new(uint64_t node_id, bool logs_keys)
 {
     struct kv_activity *activity = calloc(1, sizeof *activity);
 
     if (activity) {
-        activity->node_id = config ? config->node_id : 0;
-        activity->logs_keys = config && config->log_keys;
+        activity->node_id = node_id;
+        activity->logs_keys = logs_keys;
         uv_mutex_init(&activity->lock);
         kv_request_logs_init(activity->logs);
     }
@@ -82,7 +81,7 @@ KV_INLINE void kv_activity_note_answer(const struct kv_net_answer *answer, uint6
     if (request->held_bytes > 0) {
         kv_stats_count(&conn->client.stats->latency, bucket, took_ns);
     }
-    if (took_ns + request->limited_ns >= thread->activity.slow.min_ns) {
+    if (took_ns + request->waited_ns >= thread->activity.slow.min_ns) {
         kv_slow_note_answer(answer, now_ns);
     }
 }

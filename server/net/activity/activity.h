@@ -44,8 +44,8 @@ struct kv_thread_activity {
     struct kv_protocol_stats protocols[KV_APIS_MAX]; /* as the thread's `apis` */
 };
 
-/* These two on the core. config may be NULL. Returns NULL without memory. */
-struct kv_activity *kv_activity_new(const struct kv_config *config);
+/* These two on the core. NULL: no memory. */
+struct kv_activity *kv_activity_new(uint64_t node_id, bool logs_keys);
 /* No connection is left. Takes NULL. */
 void kv_activity_free(struct kv_activity *activity);
 

@@ -14,13 +14,15 @@
 #include <string.h>
 
 #define SECOND_NS UINT64_C(1000000000)
-#define HALF_NS (5 * SECOND_NS) /* of the window */
+#define HALF_NS (5 * SECOND_NS)  /* of the window */
+#define YOUNG_NS (2 * SECOND_NS) /* a shorter window gives no rates */
 #define DENSE_NS (15 * SECOND_NS)
 
 enum {
-    SPARSE_INTERVAL = 16,
+    SPARSE_INTERVAL = 32,
     LOW_RATE = 100, /* requests a second, each of which is taken */
     SAMPLES_PER_S_MAX = 10000,
+    REQUEST_NAMES = 10,   /* so many more keys count as a further request for that limit */
     PERIOD_SAMPLES = 256, /* after so many the rate is measured again */
     /* A key with 1 % then has 250, so 20 % of its rate are three standard deviations. */
     SAMPLES_ENOUGH = 25000,
@@ -259,6 +261,8 @@ static void count_command(struct counting counting, const Kv__Request *request)
     counting.window->now.requests += (double)counting.weight;
     counting.window->now.samples++;
     counting.window->now.has_gaps |= counting.weight > 1;
+    counting.window->period_requests += (uint64_t)counting.weight * (1 + n_names / REQUEST_NAMES);
+    counting.window->period_samples++;
 }
 
 static void count_request(struct kv_hot_window *window,
@@ -282,8 +286,6 @@ static void count_request(struct kv_hot_window *window,
     for (size_t i = 0; i < n; i++) {
         count_command(counting, is_group ? asked->txn->then[i] : asked);
     }
-    window->period_requests += weight * n;
-    window->period_samples += n;
 }
 
 /* Draws the distance to the next sample, with the mean `interval`. A fixed one could match the
@@ -410,6 +412,7 @@ static uint32_t densify(struct kv_hot *hot, uint64_t now_ns)
     const uint64_t needed_ns = kv_min_u64(HALF_NS, SAMPLES_ENOUGH * SECOND_NS / per_s);
     const bool is_enough = window->now.samples + window->before.samples >= SAMPLES_ENOUGH ||
                            (!window->now.has_gaps && !window->before.has_gaps);
+    uint64_t ready_ns;
 
     if (now_ns >= window->dense_until_ns) {
         window->dense_since_ns = now_ns;
@@ -419,10 +422,9 @@ static uint32_t densify(struct kv_hot *hot, uint64_t now_ns)
     }
     window->dense_until_ns = now_ns + DENSE_NS;
     choose_interval(hot, now_ns);
-    if (is_enough || now_ns >= window->dense_since_ns + needed_ns) {
-        return 0;
-    }
-    return (uint32_t)((window->dense_since_ns + needed_ns - now_ns) / 1000000);
+    ready_ns = kv_max_u64(window->before.began_ns + YOUNG_NS,
+                          is_enough ? 0 : window->dense_since_ns + needed_ns);
+    return (uint32_t)((ready_ns - kv_min_u64(now_ns, ready_ns)) / 1000000);
 }
 
 /* Under the lock. */
@@ -430,7 +432,7 @@ static int
 fill(struct kv_hot *hot, uint64_t now_ns, struct kv_arena *arena, Kv__ActivityResult *result)
 {
     const struct kv_hot_window *window = hot->window;
-    const uint64_t ns = kv_max_u64(now_ns - window->before.began_ns, SECOND_NS / 10);
+    const uint64_t ns = kv_max_u64(now_ns - window->before.began_ns, SECOND_NS);
     struct listing keys = {.arena = arena, .seconds = (double)ns / (double)SECOND_NS};
     struct listing prefixes = {.arena = arena, .seconds = keys.seconds, .is_prefix = true};
     int status = list_sets(&keys, window->sets, KEY_SETS + HEAVY_SETS);

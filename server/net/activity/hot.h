@@ -6,7 +6,7 @@
  *
  *   state    interval                  begins
  *   empty    1                         at the start, and after a window without requests
- *   sparse   16; 1 at a very low rate  with the first sample
+ *   sparse   32; 1 at a very low rate  with the first sample
  *   dense    1                         when an Activity finds too few samples; the window restarts
  *
  * In each state the interval grows with the rate, so a node takes at most 10,000 samples a second.

@@ -90,7 +90,7 @@ static void log_line(const struct kv_conn *conn, const Kv__SlowRequest *slow, ui
     KV_LOG(INFO,
            "net",
            "slow_request",
-           "ms=%" PRIu64 " protocol=%s request=%s from=%s name=\"%s\" user=\"%s\" key=\"%s\" "
+           "ms=%" PRIu64 " protocol=%s request=\"%s\" from=%s name=\"%s\" user=\"%s\" key=\"%s\" "
            "request_bytes=%" PRIu64 " reply_bytes=%" PRIu64 " rate_limit_ms=%" PRIu64
            " queue_ms=%" PRIu64 " queue_reason=%s disk_ms=%" PRIu64 " quorum_ms=%" PRIu64
            " apply_ms=%" PRIu64 " reply_ms=%" PRIu64 " more_since_last_line=%" PRIu64,
@@ -172,8 +172,8 @@ static void record(const struct kv_trace *trace,
     if (slow.queue_us > 0) {
         slow.queue_reason = (char *)(uintptr_t)kv_queue_reason_name(trace->phases.reason);
     }
-    if (error || trace->code != KV__CODE__OK) {
-        slow.error = (char *)(uintptr_t)(error ? error : kv_status_name(-(int)trace->code));
+    if (error) {
+        slow.error = (char *)(uintptr_t)error;
     }
     slow.protocol = (char *)(uintptr_t)conn->api->name;
     slow.command = (char *)(uintptr_t)command;
@@ -197,11 +197,41 @@ static bool should_be_quick(const struct kv_net_request *request)
            !request->op.is_progress && request->command != KV__REQUEST__COMMAND_LEASE_KEEP_ALIVE;
 }
 
+/* Most clients get an absent key or a condition that is not met as an ordinary answer. */
+static const char *error_of(unsigned code)
+{
+    return code == KV__CODE__OK || code == KV__CODE__NOT_FOUND || code == KV__CODE__EXISTS ||
+                   code == KV__CODE__CONDITION_FAILED
+               ? NULL
+               : kv_status_name(-(int)code);
+}
+
+/* Adds the name of a function, or the beginning of a script's SHA1. */
+static void name_script(const Kv__Request *request, char command[KV_COMMAND_NAME_BYTES])
+{
+    enum { SHA1_DIGITS = 12, ROOM_MIN = 16 };
+    const size_t used = strlen(command);
+    struct kv_slice name;
+
+    if ((request->command_case != KV__REQUEST__COMMAND_SCRIPT &&
+         request->command_case != KV__REQUEST__COMMAND_SCRIPT_READ) ||
+        request->script->source_case == KV__SCRIPT__SOURCE_TEXT ||
+        used + ROOM_MIN > KV_COMMAND_NAME_BYTES) {
+        return;
+    }
+    name = kv_slice_of_proto(request->script->function);
+    if (request->script->source_case == KV__SCRIPT__SOURCE_SHA1) {
+        name.size = kv_min_size(request->script->sha1.len, SHA1_DIGITS);
+    }
+    command[used] = ' ';
+    kv_activity_escape(name, command + used + 1, KV_COMMAND_NAME_BYTES - used - 1);
+}
+
 static KV_APART void
 record_answer(const struct kv_net_answer *answer, enum kv_request_log_kind kind, uint64_t now_ns)
 {
     const struct kv_net_request *request = answer->request;
-    struct kv_trace trace = {.counted_ns = request->arrived_ns - request->limited_ns,
+    struct kv_trace trace = {.counted_ns = request->arrived_ns - request->waited_ns,
                              .request_bytes = request->op.bytes.size,
                              .reply_bytes = request->answered_bytes};
     char command[KV_COMMAND_NAME_BYTES];
@@ -210,14 +240,15 @@ record_answer(const struct kv_net_answer *answer, enum kv_request_log_kind kind,
     if (request->protocol->name_command) {
         request->protocol->name_command(request, command, &trace.request_bytes);
     }
+    name_script(request->op.request, command);
     kv_trace_add(&trace, answer, now_ns);
-    record(&trace, request->conn, kind, command, NULL);
+    record(&trace, request->conn, kind, command, error_of(answer->code));
 }
 
 KV_APART void kv_slow_note_answer(const struct kv_net_answer *answer, uint64_t now_ns)
 {
     const struct kv_net_request *request = answer->request;
-    struct measures measures = {.total_ns = now_ns - request->arrived_ns + request->limited_ns,
+    struct measures measures = {.total_ns = now_ns - request->arrived_ns + request->waited_ns,
                                 .apply_ns = (uint64_t)request->op.times.work << KV_TICK_SHIFT,
                                 .bytes = request->answered_bytes};
     enum kv_request_log_kind kind;
@@ -267,6 +298,10 @@ void kv_trace_add(struct kv_trace *trace, const struct kv_net_answer *answer, ui
     uint64_t left_ns;
 
     add_gap(trace, request->arrived_ns, request->limited_ns);
+    if (trace->n_parts == 0) {
+        trace->longest_queue_ns = trace->phases.ns[KV_PHASE_QUEUE];
+        trace->phases.reason = request->wait_reason;
+    }
     /* Of parts that run side by side, each counts from the end of the one before. */
     left_ns = now_ns - kv_min_u64(trace->counted_ns, now_ns);
     trace->counted_ns += left_ns;
@@ -285,7 +320,6 @@ void kv_trace_add(struct kv_trace *trace, const struct kv_net_answer *answer, ui
         kv_named_keys_find(request->op.request, &trace->keys);
     }
     trace->identity = request->op.request->identity;
-    trace->code = answer->code;
     trace->n_parts++;
 }
 
@@ -311,8 +345,6 @@ void kv_trace_end(struct kv_trace *trace,
     if (trace->keys.n == 0 || measures.total_ns < thread->activity.slow.min_ns) {
         return;
     }
-    /* A part can fail as its protocol expects. */
-    trace->code = error ? trace->code : KV__CODE__OK;
     kind = admit(thread, measures);
     if (kind != KV_REQUEST_LOGS) {
         record(trace, conn, kind, command, error);

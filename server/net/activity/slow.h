@@ -25,7 +25,6 @@ struct kv_trace {
     uint64_t request_bytes, reply_bytes;
     uint64_t identity;
     uint32_t n_parts;
-    uint8_t code; /* of the last part */
     struct kv_named_keys keys;
 };
 

@@ -119,6 +119,8 @@ struct kv_pipeline_command *kv_pipeline_command_new(struct kv_net_batch *batch)
 
 static void enqueue(struct kv_dlist *queue, struct kv_pipeline_command *command)
 {
+    command->request.arrived_ns = command->request.batch->thread->now_ns;
+    command->request.wait_reason = KV_QUEUE_PIPELINE;
     kv_dlist_append(queue, &command->link);
     kv_pipeline_hold_batch(command->request.batch);
 }
@@ -383,6 +385,13 @@ static KV_INLINE int submit(struct kv_conn *conn, struct kv_pipeline_command *co
     return 0;
 }
 
+static void note_wait(const struct kv_pipeline *pipeline, struct kv_pipeline_command *command)
+{
+    if (pipeline->opens_session) {
+        command->request.wait_reason = KV_QUEUE_SESSION;
+    }
+}
+
 /* Not inlined, so that most commands pay only for the look at the queues. */
 __attribute__((noinline)) static int send_queued(struct kv_conn *conn)
 {
@@ -400,9 +409,11 @@ __attribute__((noinline)) static int send_queued(struct kv_conn *conn)
             pipeline->checked = command;
         }
         if (!is_ready(conn, command, &status)) {
+            note_wait(pipeline, command);
             break;
         }
         pipeline->checked = NULL;
+        command->request.waited_ns = conn->thread->now_ns - command->request.arrived_ns;
         kv_dlist_remove(queue, &command->link);
         status = submit(conn, command);
         kv_net_batch_recycle(command->request.batch);
@@ -523,6 +534,7 @@ int kv_pipeline_ask(struct kv_conn *conn,
     }
     pipeline->checked = command;
     enqueue(&pipeline->waiting, command);
+    note_wait(pipeline, command);
     return status;
 }
 

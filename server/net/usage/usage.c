@@ -1,5 +1,6 @@
 /* A request from its admission to its last answer: what it holds, its bytes and its lines. */
 #include "common/inline.h"
+#include "common/math/min_max.h"
 #include "server/net/net_internal.h"
 #include "server/net/usage/work.h"
 
@@ -199,7 +200,8 @@ KV_INLINE void kv_usage_begin(struct kv_net_request *request)
         return;
     }
     if (conn->usage.limited_since_ns != 0) {
-        request->limited_ns = request->arrived_ns - conn->usage.limited_since_ns;
+        request->limited_ns =
+            kv_min_u64(request->arrived_ns - conn->usage.limited_since_ns, request->waited_ns);
         conn->usage.limited_since_ns = 0;
         conn->usage.limited_until_ns = request->arrived_ns;
     }

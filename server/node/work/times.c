@@ -48,7 +48,9 @@ const char *kv_queue_reason_name(unsigned reason)
     static const char *const names[KV_QUEUE_FLOW] = {[KV_QUEUE_BUSY] = "busy",
                                                      [KV_QUEUE_BACKLOG] = "backlog",
                                                      [KV_QUEUE_NO_LEADER] = "no-leader",
-                                                     [KV_QUEUE_UNREAD] = "unread"};
+                                                     [KV_QUEUE_UNREAD] = "unread",
+                                                     [KV_QUEUE_PIPELINE] = "pipeline",
+                                                     [KV_QUEUE_SESSION] = "session"};
 
     if (reason >= KV_QUEUE_FLOW && reason < KV_QUEUE_REASONS) {
         return kv_flow_words[reason - KV_QUEUE_FLOW].label;

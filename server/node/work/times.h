@@ -31,8 +31,10 @@ enum kv_queue_reason : uint8_t {
     KV_QUEUE_BUSY,    /* the core had other requests */
     KV_QUEUE_BACKLOG, /* earlier entries were being applied */
     KV_QUEUE_NO_LEADER,
-    KV_QUEUE_UNREAD, /* its client had not taken earlier answers */
-    KV_QUEUE_FLOW,   /* plus an enum kv_flow_reason */
+    KV_QUEUE_UNREAD,   /* its client had not taken earlier answers */
+    KV_QUEUE_PIPELINE, /* before its arrival: for earlier commands of its connection, ... */
+    KV_QUEUE_SESSION,  /* ... or for the connection's session */
+    KV_QUEUE_FLOW,     /* plus an enum kv_flow_reason */
     KV_QUEUE_REASONS = KV_QUEUE_FLOW + KV_FLOW_N_REASONS
 };
 

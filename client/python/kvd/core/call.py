@@ -27,7 +27,7 @@ REPEATABLE = OF_LEADER | frozenset(
     set_random zset_score zset_rank zset_count zset_random key_history lease_keep_alive lease_info
     lease_list watch subscribe topic_list backup backup_resume log_read snapshot_now login who_am_i
     subscribers json_read
-    user_list role_list quota_list protect_list digest dump auth_report usage_report
+    user_list role_list quota_list protect_list digest dump auth_report usage_report activity
     bits_get bit_count bit_find hll_count geo_get script_read script_exists library_list
     stream_len stream_range stream_info stream_dump group_pending revision_at
     shard_get shard_set shard_report move_step move_read move_write link_read link_hello
