@@ -236,7 +236,7 @@ def test_the_variable(endpoints, dbs):
         assert kvctl(value, "put", *words, "v").returncode == 0
     assert content(dbs) == {0: [b"c"], 2: [b"a"], 3: [b"b"]}
     assert kvctl("2", "status").returncode == 0
-    assert kvctl("2", "flag", "set", "f", "on").returncode == 2
+    assert kvctl("2", "flag", "set", "f", "on").returncode == 1
     assert "KVCTL_DB must be" in kvctl("x", "get", "a").stderr
 
 
@@ -252,7 +252,7 @@ def test_a_wrong_number(endpoints, value):
     "import --from-rdb none.rdb"])
 def test_other_commands_refuse(endpoints, dbs, line):
     result = run_kvctl(endpoints, "--db", 1, *line.split())
-    assert (result.returncode, result.stdout) == (2, "") and "--db" in result.stderr
+    assert (result.returncode, result.stdout) == (1, "") and "--db" in result.stderr
     assert content(dbs) == {}
 
 

@@ -121,13 +121,13 @@ int kvctl_database_check(struct kvctl *kvctl)
                          args->command->name,
                          copies_server(args) ? "a copy of another server" : "this command",
                          kvctl->login->database.number);
-        return KVCTL_NOT_MET;
+        return KVCTL_USAGE;
     }
     if (scope == OF_CLUSTER && args->set[KVCTL_DB]) {
         kvctl_print_line(kvctl->err,
                          "kvctl %s: this command is the same for all databases: leave out --db",
                          args->command->name);
-        return KVCTL_NOT_MET;
+        return KVCTL_USAGE;
     }
     return KVCTL_OK;
 }
