@@ -366,7 +366,7 @@ static const char logged_in[] = " config_list config_get status subscribers memb
 static const char operating[] =
     " config_set compact leader_transfer cluster_upgrade upgrade_without member_add member_remove"
     " member_promote member_update snapshot_now quota_set quota_list usage_report script_flush"
-    " protect protect_list ";
+    " protect protect_list activity ";
 /* Fields with which a write tells, or depends on, what was there. */
 static const char telling[] = " return_previous return_value increment if_value if_mod_revision ";
 

@@ -39,7 +39,7 @@ def kvd(n: int) -> list[Case]:
         "": "config_list status member_list leader_transfer cluster_upgrade restored snapshot_now "
         "session_open session_renew session_close session_cancel lease_list topic_list "
         "log_read who_am_i auth_set user_list role_list quota_list auth_report usage_report "
-        "shard_get shard_set shard_report move_step move_read move_write "
+        "activity shard_get shard_set shard_report move_step move_read move_write "
         "link_publish link_read link_hello link_report "
         "protect protect_list script_flush member_remove member_promote",
         "string": "get getdel strlen type persist ttl counter_get counter_set counter_add "

@@ -228,6 +228,7 @@ static struct row row_of(unsigned command)
         LEVEL(PROTECT, OPERATE, "prefix: 'v'");
         LEVEL(PROTECT_LIST, OPERATE, "");
         LEVEL(USAGE_REPORT, OPERATE, "");
+        LEVEL(ACTIVITY, OPERATE, "");
         LEVEL(DATABASE_SWAP, DATABASES, "first: 1 second: 2");
         LEVEL(BACKUP, ROOT, "");
         LEVEL(BACKUP_RESUME, ROOT, "");
