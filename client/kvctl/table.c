@@ -1,4 +1,5 @@
 /* The list of all groups of commands, and the rows of the one group that spans several folders. */
+#include "client/kvctl/activity/activity.h"
 #include "client/kvctl/admin/admin.h"
 #include "client/kvctl/admin/save.h"
 #include "client/kvctl/config/config.h"
@@ -237,12 +238,12 @@ static const struct kvctl_group cluster_group =
     KVCTL_GROUP("cluster", "the cluster, and kvctl itself", cluster_commands);
 
 const struct kvctl_group *const kvctl_groups[] = {
-    &kvctl_string_group,  &kvctl_counter_group,       &kvctl_hash_group,    &kvctl_list_group,
-    &kvctl_set_group,     &kvctl_zset_group,          &kvctl_xstream_group, &kvctl_xgroup_group,
-    &kvctl_bit_group,     &kvctl_geo_group,           &kvctl_sort_group,    &kvctl_key_group,
-    &kvctl_script_group,  &kvctl_configuration_group, &kvctl_time_group,    &kvctl_stream_group,
-    &kvctl_lock_group,    &kvctl_flag_group,          &cluster_group,       &kvctl_auth_group,
-    &kvctl_user_group,    &kvctl_role_group,          &kvctl_quota_group,   &kvctl_cert_group,
-    &kvctl_protect_group, &kvctl_shard_group,
+    &kvctl_string_group,  &kvctl_counter_group,       &kvctl_hash_group,     &kvctl_list_group,
+    &kvctl_set_group,     &kvctl_zset_group,          &kvctl_xstream_group,  &kvctl_xgroup_group,
+    &kvctl_bit_group,     &kvctl_geo_group,           &kvctl_sort_group,     &kvctl_key_group,
+    &kvctl_script_group,  &kvctl_configuration_group, &kvctl_time_group,     &kvctl_stream_group,
+    &kvctl_lock_group,    &kvctl_flag_group,          &cluster_group,        &kvctl_auth_group,
+    &kvctl_user_group,    &kvctl_role_group,          &kvctl_quota_group,    &kvctl_cert_group,
+    &kvctl_protect_group, &kvctl_shard_group,         &kvctl_activity_group,
 };
 const size_t kvctl_n_groups = sizeof kvctl_groups / sizeof kvctl_groups[0];

@@ -753,6 +753,18 @@ const struct kvctl_option kvctl_options[] = {
      "PATH",
      "take the slots that no shard has from this backup set, with their keys"},
     {KVCTL_FROM_SHARD, "from", NULL, 0, KVCTL_STRING, "N", "copy from shard N (default 1)"},
+    /* clients, slow requests and hot keys */
+    {KVCTL_NODE, "node", NULL, 0, KVCTL_NUMBER, "ID", "only this node"},
+    {KVCTL_CLIENT_ID, "id", NULL, 0, KVCTL_NUMBER, "ID", "only this connection of --node"},
+    {KVCTL_PROTOCOL, "protocol", NULL, 0, KVCTL_STRING, "NAME", "only clients of this protocol"},
+    {KVCTL_OF_USER, "of-user", NULL, 0, KVCTL_STRING, "NAME", "only clients of this user"},
+    {KVCTL_ADDRESS, "address", NULL, 0, KVCTL_STRING, "HOST[:PORT]", "only clients from there"},
+    {KVCTL_NAME, "name", NULL, 0, KVCTL_STRING, "NAME", "only clients with this name"},
+    {KVCTL_GROUP_BY, "by", NULL, 0, KVCTL_STRING, "user|host|name|protocol", "add up by this"},
+    {KVCTL_ORDER, "sort", NULL, 0, KVCTL_STRING, "ORDER", "first the rows with the most of this"},
+    {KVCTL_SINCE, "since", NULL, 0, KVCTL_DURATION, "TIME", "look back this far (default 10m)"},
+    {KVCTL_KILL, "kill", NULL, 0, KVCTL_FLAG, NULL, "close the connections that match"},
+    {KVCTL_THRESHOLD, "threshold", NULL, 0, KVCTL_STRING, "TIME|off", "set what counts as slow"},
 };
 const size_t kvctl_n_options = sizeof kvctl_options / sizeof kvctl_options[0];
 

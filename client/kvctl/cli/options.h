@@ -197,6 +197,18 @@ enum kvctl_option_id {
     KVCTL_GIVE,
     KVCTL_FROM_BACKUP,
     KVCTL_FROM_SHARD,
+    /* clients, slow requests and hot keys */
+    KVCTL_NODE,
+    KVCTL_CLIENT_ID,
+    KVCTL_PROTOCOL,
+    KVCTL_OF_USER,
+    KVCTL_ADDRESS,
+    KVCTL_NAME,
+    KVCTL_GROUP_BY,
+    KVCTL_ORDER,
+    KVCTL_SINCE,
+    KVCTL_KILL,
+    KVCTL_THRESHOLD,
     KVCTL_N_OPTIONS,
 };
 

@@ -9,7 +9,7 @@
 #include <wchar.h>
 
 enum {
-    COLUMNS_MAX = 10,
+    COLUMNS_MAX = 12,
     GAP = 2,
     CUT_WIDTH_MIN = 12, /* a cell that is cut shorter says nothing */
 };

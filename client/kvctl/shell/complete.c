@@ -1,4 +1,5 @@
 #include "client/kvctl/shell/complete.h"
+#include "client/kvctl/activity/activity.h"
 #include "client/kvctl/kvctl.h"
 
 #include <string.h>
@@ -130,9 +131,9 @@ static enum kvctl_wanted offer_form(struct kvctl_offers *offers, const char *for
     const char *typed = offers->word + offers->lead;
 
     if (name[0] >= 'a' && name[0] <= 'z') {
-        for (size_t n = 0; name[0] && name[0] != ' ';
+        for (size_t n = 0; name[0] && name[0] != ' ' && name[0] != ']';
              name += n + (name[n] == '|' || name[n] == ',')) {
-            n = strcspn(name, "|, ");
+            n = strcspn(name, "|, ]");
             offer(offers, name, n, "");
         }
     } else if ((size >= 3 && is_name(name + size - 3, 3, "KEY")) || is_name(name, size, "PREFIX")) {
@@ -165,6 +166,10 @@ static const char *form_of_option(const struct place *place)
         return "error|empty|skip";
     case KVCTL_ON_CHANGE:
         return "restart|signal:HUP|none";
+    case KVCTL_ORDER:
+        return kvctl_activity_orders(place->command);
+    case KVCTL_PROTOCOL:
+        return KVCTL_PROTOCOLS;
     default:
         return place->option->argument ? place->option->argument : "KEY";
     }

@@ -34,7 +34,7 @@ def offers(line, **variables):
 
 
 def test_all_commands_and_options_are_offered():
-    commands = re.findall(r"^  ([a-z]\w*)", run("", "help"), re.MULTILINE)
+    commands = re.findall(r"^  ([a-z][\w-]*)", run("", "help"), re.MULTILINE)
     assert sorted(offers("")) == sorted(set(commands))
     topics = offers("help ")
     assert set(topics) > {*commands, "hashes"} and len(topics) == len(set(topics))
