@@ -88,7 +88,10 @@ static void put_value(struct kv_json_writer *writer,
         put_bytes(writer,
                   name,
                   (const ProtobufCBinaryData *)values + i,
-                  style->bytes_max ? style->bytes_max(source->message, field) : SIZE_MAX,
+                  style->bytes_max ? style->bytes_max(source->message,
+                                                      field,
+                                                      ((const ProtobufCBinaryData *)values)[i].len)
+                                   : SIZE_MAX,
                   style->base64);
         break;
     case PROTOBUF_C_TYPE_STRING:

@@ -14,8 +14,10 @@
 struct kv_json_style {
     enum kv_base64_form base64;
     bool omits_defaults; /* zero, false, and what is empty; the member of a oneof always stays */
-    /* Where bytes and lists are cut. NULL: nowhere. */
-    size_t (*bytes_max)(const ProtobufCMessage *message, const ProtobufCFieldDescriptor *field);
+    /* Where bytes and lists are cut. size: of the whole bytes. NULL: nowhere. */
+    size_t (*bytes_max)(const ProtobufCMessage *message,
+                        const ProtobufCFieldDescriptor *field,
+                        size_t size);
     size_t (*list_max)(const ProtobufCMessage *message);
 };
 

@@ -28,21 +28,43 @@ static void check(struct kv_slice in, int64_t size, const struct kv_http_request
     }
 }
 
-static void check_console(const struct kv_http_request *request)
+static void check_console(const struct kv_http_request *request, struct kv_slice body)
 {
-    static const char *const names[] = {
-        "keys", "key", "watch", "search", "versions", "edit", "delete"};
-    const struct kv_console_scope scope = {.has_users = true, .has_shards = true};
+    static const char *const names[] = {"keys",
+                                        "key",
+                                        "watch",
+                                        "search",
+                                        "versions",
+                                        "edit",
+                                        "delete",
+                                        "create",
+                                        "add",
+                                        "replace",
+                                        "remove",
+                                        "hash",
+                                        "list",
+                                        "stream",
+                                        "probes",
+                                        "sizes",
+                                        "lease"};
+    struct kv_console_input input = {.parameters = request->query,
+                                     .body = body,
+                                     .scope = {.has_users = true, .has_shards = true}};
     static struct kv_console_query query;
+    struct kv_arena arena;
     struct kv_error error;
 
     KV_ASSERT(!kv_http_names_loopback(request->host) || request->host.size > 0);
+    kv_arena_init(&arena, KV_MIB);
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        const int status =
-            kv_console_query_make(kv_slice_str(names[i]), request->query, scope, &query, &error);
+        int status;
 
+        input.name = kv_slice_str(names[i]);
+        status = kv_console_query_make(&input, &arena, &query, &error);
         KV_ASSERT(status == KV_INVALID || (status == 0 && query.keys.start.len < HEAD_BYTES_MAX));
+        KV_ASSERT(status != 0 || kv__request__get_packed_size(&query.request) > 0);
     }
+    kv_arena_deinit(&arena);
 }
 
 /* Returns where the body ends if its bytes come `step` at a time; 0 if it does not; or the error.
@@ -88,7 +110,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
         KV_ASSERT(end_of(request.body, rest, 1) == end_of(request.body, rest, size));
         check(kv_slice_of(copy, size), whole, &request);
-        check_console(&request);
+        check_console(&request, rest);
     } else {
         KV_ASSERT(whole == 0 || whole == KV_INVALID || whole == KV_TOO_LARGE);
         KV_ASSERT(whole != 0 || size < HEAD_BYTES_MAX);

@@ -148,7 +148,7 @@ static bool begin(struct kv_exchange *exchange, const struct kv_http_request *he
     if ((!skips_gate(http) && kv_gate_check(conn, &error) != 0) ||
         (http->page == KV_HTTP_CONSOLE && kv_console_note(http, head, &error) != 0)) {
         refuse(http, &error);
-    } else if ((!is_get || head->has_body) && !kv_console_is_write(head)) {
+    } else if ((!is_get || head->has_body) && !kv_console_takes_body(head)) {
         respond_last(http, is_get ? 400 : 405, "this port is read only: use GET, without a body");
     } else if (needs_login(http, head->authorization)) {
         log_in(http, head->authorization);

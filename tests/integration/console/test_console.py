@@ -5,12 +5,13 @@ import os
 import subprocess
 
 import pytest
-from console_api import FROM_PAGE, api, begin, get, receive, wire
+from console_api import FROM_PAGE, api, begin, get, parts, receive, wire
 from kvcluster import HOST, KVCTL, PATIENCE_S, Cluster, basic, kv, wait_until
 from namespaces import inside, reason_to_skip, run
 from users import ROOT_PASSWORD, add_user, cluster_with_users, ok
 
 ROOT = {"Authorization": basic("root", ROOT_PASSWORD)}
+WRITES = ["edit", "delete", "create", "add", "replace", "remove"]
 REQUESTS_MAX = 32
 KEY_BYTES_MAX = 32776
 WHOLE_BYTES_MAX = 128 << 10
@@ -189,6 +190,19 @@ def test_the_longest_keys_and_members_are_listed_and_watched(tmp_path):
     ("search", {"pattern": "*"}, 400, "pattern is not base64url"),
     ("edit", {"key": b"k", "body": b"v"}, 400, "revision is missing"),
     ("delete", {"revision": 1, "body": b""}, 400, "key is missing"),
+    ("add", {"key": b"k", "type": "set", "body": parts(b"m")}, 400, "revision is missing"),
+    ("create", {"key": b"k", "type": "tree", "body": parts(b"m")}, 400, "names no type"),
+    ("replace", {"key": b"k", "revision": 1, "type": "stream", "body": b""}, 400, "names no type"),
+    ("create", {"key": b"k", "type": "hash", "body": parts(b"f")}, 400, "2 to 2 parts"),
+    ("create", {"key": b"k", "body": parts(b"value")[:-1]}, 400, "1 to 1 parts"),
+    ("create", {"key": b"k", "type": "counter", "body": parts(b"1.5")}, 400, "whole number"),
+    ("create", {"key": b"k", "type": "zset", "body": parts(b"m", b"nan")}, 400, "score is a"),
+    ("create", {"key": b"k", "type": "stream", "body": parts(b"a", b"b", b"c")}, 400, "value"),
+    ("probes", {"key": b"k", "body": parts(*[b"c"] * 41)}, 400, "1 to 40 parts"),
+    ("sizes", {"body": parts(*[b"k"] * 501)}, 400, "1 to 500 parts"),
+    ("list", {"key": b"k", "index": 2**63 - 9}, 400, "no index"),
+    ("stream", {"key": b"k", "ms": 2**64}, 400, "below 2^64"),
+    ("lease", {"id": "0x1"}, 400, "id is no whole number"),
     ("watch", {"revision": -1}, 400, "no revision"),
     ("watch", {"revision": 2**63}, 400, "no revision"),
 ])
@@ -298,6 +312,37 @@ def test_a_collection_is_not_written(node):
     assert not api(node, "delete", body=b"", key=b"e/set", revision=shown).json["txn"]["succeeded"]
 
 
+@pytest.mark.parametrize("kind, first, changes", [
+    ("hash", [b"f", b"v"], {"add": [b"g", b"v"], "replace": [b"f", b"w"], "remove": [b"f"]}),
+    ("list", [b"e"], {"add": [b"f"], "replace": [b"g"], "remove": [b"mark"]}),
+    ("set", [b"m"], {"add": [b"n"], "replace": [b"m", b"o"], "remove": [b"o"]}),
+    ("zset", [b"m", b"1"], {"add": [b"n", b"2"], "replace": [b"m", b"3"], "remove": [b"m"]}),
+    ("stream", [b"f", b"v"], {"add": [b"g", b"v"], "remove": []}),
+    ("counter", [b"-7"], {}),
+    ("json", [b"{}"], {}),
+    ("string", [b""], {}),
+])
+def test_each_change_needs_the_revision_that_was_shown(node, kind, first, changes):
+    key = b"c/" + kind.encode()
+
+    def succeeds(name, body, **more):
+        answer = api(node, name, key=key, type=kind, body=parts(*body), **more)
+        return answer.json["txn"]["succeeded"]
+
+    def revision():
+        return int(api(node, "key", key=key).json["range"]["kvs"][0]["mod_revision"])
+
+    assert succeeds("create", first)
+    created = revision()
+    assert not succeeds("create", first, revision=created) and revision() == created
+    for name, body in [*changes.items(), ("delete", [])]:
+        shown = revision()
+        now = ok(node.call(touch=kv.Touch(keys=[key]))).revision
+        assert not succeeds(name, body, revision=shown) and revision() == now
+        assert succeeds(name, body, revision=now)
+    assert keys_of(api(node, "key", key=key)) == []
+
+
 def test_a_body_that_is_too_large_or_incomplete_writes_nothing(node):
     version = {"key": b"e/half", "revision": ok(node.client().put(b"e/half", b"old")).revision}
     answer = api(node, "edit", body=bytes(WHOLE_BYTES_MAX + 1), **version)
@@ -310,7 +355,7 @@ def test_a_body_that_is_too_large_or_incomplete_writes_nothing(node):
     assert stored(node, b"e/half").value == b"in chunks"
 
 
-@pytest.mark.parametrize("name", ["edit", "delete"])
+@pytest.mark.parametrize("name", WRITES)
 def test_another_site_writes_nothing(node, name):
     shown = ok(node.client().put(b"e/site", b"old")).revision
     path = f"/console/api/{name}?key={wire(b'e/site')}&revision={shown}"
@@ -332,7 +377,7 @@ def test_by_default_not_even_root_writes(tmp_path):
         shown = ok(node.admin().put(b"k", b"old")).revision
         for mode in kv.AUTH_ON, kv.AUTH_OFF:
             ok(node.admin().call(auth_set=kv.AuthSet(mode=mode)))
-            for name in "edit", "delete":
+            for name in WRITES:
                 answer = api(node, name, ROOT, body=b"new", key=b"k", revision=shown)
                 assert answer.code == 403 and "--console-edit" in answer.text
         assert stored(node, b"k").mod_revision == shown
@@ -467,6 +512,12 @@ def test_a_user_sees_only_permitted_keys(guarded):
     for name in "key versions hash list set zset stream groups watch prefixes".split():
         answer = api(guarded, name, ann, key=b"secret", prefix=b"secret")
         assert (answer.code, answer.json["code"]) == (403, "PERMISSION")
+    for name in "field", "probes", "sizes":
+        assert api(guarded, name, ann, key=b"secret", body=parts(b"secret")).code == 403
+    for name in "element", "queue":
+        assert api(guarded, name, ann, key=b"secret", prefix=b"secret").code == 403
+    assert keys_of(api(guarded, "scan", ann)) == [wire(b"ann/a")]
+    assert api(guarded, "create", ann, key=b"new", type="set", body=parts(b"m")).code == 403
     wait_for_audit(guarded, "refused user=ann", "command=hash_scan")
 
 

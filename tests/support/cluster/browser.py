@@ -99,6 +99,16 @@ class Browser:
         path = f"//*[self::button or self::a][.//text()='{text}']"
         self._call(self._find("xpath", path) + "/click", {})
 
+    def press(self, selector):
+        """Clicks the first element that the selector finds."""
+        self._call(self._find("css selector", selector) + "/click", {})
+
+    def fill(self, selector, text):
+        """Replaces the text of a field."""
+        field = self._find("css selector", selector)
+        self._call(field + "/clear", {})
+        self._call(field + "/value", {"text": text})
+
     def choose(self, option):
         self._call(self._find("xpath", f"//option[text()='{option}']") + "/click", {})
 
@@ -110,9 +120,7 @@ class Browser:
 
     def enter(self, selector, text):
         """Types into a field, and presses Enter."""
-        field = self._find("css selector", selector)
-        self._call(field + "/clear", {})
-        self._call(field + "/value", {"text": text + "\ue007"})
+        self.fill(selector, text + "\ue007")
 
     def errors(self):
         """Returns those of scripts and of the policy since the last call."""

@@ -15,6 +15,11 @@ def wire(data):
     return base64.urlsafe_b64encode(data).decode().rstrip("=")
 
 
+def parts(*items):
+    """Returns the body that has these parts."""
+    return b"".join(len(item).to_bytes(4, "little") + item for item in items)
+
+
 def send(node, path, headers=(), host=HOST, method="GET", body=None):
     connection = http.client.HTTPConnection(host, node.ports["http"], timeout=PATIENCE_S)
     connection.request(method, path, body, dict(headers))

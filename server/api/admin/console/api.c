@@ -3,10 +3,14 @@
  * client that does not read holds nothing of the core. */
 #include "common/assert.h"
 #include "proto/bytes.h"
+#include "proto/frame.h"
+#include "proto/keyspace.h"
+#include "proto/names/key_name.h"
 #include "server/api/admin/console/json.h"
 #include "server/api/admin/console/limits.h"
 #include "server/api/admin/console/query.h"
 #include "server/api/admin/http_internal.h"
+#include "server/config/config.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -44,6 +48,7 @@ static unsigned code_of(int status)
     case KV_NOT_FOUND:
         return 404;
     case KV_WRONG_TYPE:
+    case KV_EXISTS:
         return 409;
     case KV_COMPACTED:
         return 410;
@@ -115,7 +120,7 @@ static void respond_error(struct kv_http_conn *conn, int status, const char *mes
 
     reply.code = (Kv__Code)-status;
     reply.message = (char *)(uintptr_t)message;
-    respond_page(conn, status, &page, kv_console_json_reply(&page, &reply));
+    respond_page(conn, status, &page, kv_console_json_reply(&page, &reply, KV_CONSOLE_REPLY));
 }
 
 /* ---------------------------------------------------------------- watches */
@@ -136,9 +141,12 @@ static void count_item(struct kv_http_conn *conn, const Kv__StreamItem *item)
     struct kv_buf page = new_page();
 
     for (size_t i = 0; i < n; i++) {
-        const ProtobufCBinaryData key = item->watch->events[i]->kv->key;
+        const struct kv_slice key = kv_slice_of_proto(item->watch->events[i]->kv->key);
+        const bool is_reserved =
+            kv_slice_has_prefix(key, kv_slice_of(KV_DATABASE_PREFIX, KV_RESERVED_BYTES));
+        uint8_t name[KV_BUSY_PREFIX_BYTES];
 
-        kv_busy_add(console->busy, kv_slice_of_proto(key));
+        kv_busy_add(console->busy, is_reserved ? kv_key_name(key, name, sizeof name) : key);
     }
     if (item->end || console->item_bytes >= KV_CONSOLE_CREDIT_BYTES) {
         kv_busy_sort(console->busy);
@@ -210,9 +218,11 @@ size_t kv_console_reply_size(const Kv__Reply *reply)
 static int render(const struct kv_op *op, const Kv__Reply *reply, struct kv_buf *to)
 {
     const struct call *call = (const struct call *)op;
+    const enum kv_console_form form = reply->code == KV__CODE__OK && !call->request.is_subscription
+                                          ? call->query->form
+                                          : KV_CONSOLE_REPLY;
 
-    switch (reply->code == KV__CODE__OK && !call->request.is_subscription ? call->query->form
-                                                                          : KV_CONSOLE_REPLY) {
+    switch (form) {
     case KV_CONSOLE_MATCHES:
         return kv_console_json_matches(
             to, reply->range, kv_slice_of(call->query->pattern, call->query->pattern_size));
@@ -223,7 +233,7 @@ static int render(const struct kv_op *op, const Kv__Reply *reply, struct kv_buf 
     case KV_CONSOLE_HISTORY:
         return kv_console_json_history(to, call->vitals);
     default:
-        return kv_console_json_reply(to, reply);
+        return kv_console_json_reply(to, reply, form);
     }
 }
 
@@ -311,16 +321,25 @@ static int submit_watch(struct kv_http_conn *conn,
 }
 
 /* The request may outlive its connection, and the body with it. False: no memory. */
-static bool copy_value(const struct kv_buf *body, struct kv_arena *arena, Kv__Put *put)
+static bool copy_body(const struct kv_buf *body, struct kv_arena *arena, struct kv_slice *ret_copy)
 {
-    if (body->size == 0) {
-        return true;
-    }
-    put->value = (ProtobufCBinaryData){body->size, kv_arena_alloc(arena, body->size)};
-    if (put->value.data) {
-        memcpy(put->value.data, body->data, body->size);
-    }
-    return put->value.data != NULL;
+    const void *copy = body->size > 0 ? kv_arena_copy(arena, body->data, body->size) : NULL;
+
+    *ret_copy = kv_slice_of(copy, copy ? body->size : 0);
+    return copy || body->size == 0;
+}
+
+/* During an upgrade, a write must not reach members that would apply it otherwise. */
+static int find_gate(struct kv_decoded_request *decoded)
+{
+    bool has_unknown = false;
+
+    return kv_proto_scan_gates(&kv__request__descriptor,
+                               decoded->bytes,
+                               KV_DECODED_BYTES_MAX,
+                               &has_unknown,
+                               &decoded->gate,
+                               &decoded->error);
 }
 
 /* Errors are in decoded->error. */
@@ -330,26 +349,30 @@ static int submit(struct kv_http_conn *conn,
                   struct kv_decoded_request *decoded)
 {
     struct kv_net_thread *thread = conn->conn.thread;
-    const struct kv_console_scope scope = {
-        .has_users = thread->login.directory->mode != KV__AUTH_MODE__AUTH_OFF,
-        .has_shards = thread->shards != NULL,
+    struct kv_console_input input = {
+        .name = name,
+        .parameters = parameters,
+        .scope.has_users = thread->login.directory->mode != KV__AUTH_MODE__AUTH_OFF,
+        .scope.has_shards = thread->shards != NULL,
     };
     struct kv_net_batch *batch = kv_net_thread_batch(thread);
     struct kv_console_query *query = batch ? kv_arena_alloc(&batch->arena, sizeof *query) : NULL;
     int status;
 
-    if (!query) {
+    if (!query || !copy_body(&conn->exchange->body, &batch->arena, &input.body)) {
         return lack_memory(&decoded->error);
     }
-    status = kv_console_query_make(name, parameters, scope, query, &decoded->error);
+    status = kv_console_query_make(&input, &batch->arena, query, &decoded->error);
     if (status != 0) {
         return status;
     }
     decoded->request = &query->request;
-    if ((query->request.command_case == KV__REQUEST__COMMAND_PUT &&
-         !copy_value(&conn->exchange->body, &batch->arena, &query->put)) ||
-        kv_decoded_pack(&batch->arena, decoded) != 0) {
+    if (kv_decoded_pack(&batch->arena, decoded) != 0) {
         return lack_memory(&decoded->error);
+    }
+    status = conn->console.is_write ? find_gate(decoded) : 0;
+    if (status != 0) {
+        return status;
     }
     kv_judge_request(kv_machine_settings_loosest(), false, decoded);
     KV_ASSERT(decoded->cls != KV_COMMAND_WRITE || conn->console.is_write);
@@ -371,6 +394,16 @@ static void respond_user(struct kv_http_conn *conn)
     respond_page(conn, 0, &page, kv_console_json_user(&page, name, kv_console_may_edit(conn)));
 }
 
+static void respond_names(struct kv_http_conn *conn)
+{
+    const struct kv_config *config = kv_http_options_of(conn)->server->options.config;
+    const struct kv_slice keys = kv_slice_of(conn->exchange->body.data, conn->exchange->body.size);
+    struct kv_buf page = new_page();
+
+    respond_page(
+        conn, 0, &page, kv_console_json_names(&page, keys, config ? config->dynamodb_prefix : ""));
+}
+
 void kv_console_ask(struct kv_http_conn *conn, struct kv_slice name, struct kv_slice parameters)
 {
     struct kv_decoded_request decoded;
@@ -385,6 +418,10 @@ void kv_console_ask(struct kv_http_conn *conn, struct kv_slice name, struct kv_s
     status = check_room(conn->conn.thread, &decoded.error);
     if (status == 0 && conn->http1.body.state != KV_HTTP_BODY_DONE) {
         set_awaits_body(conn, true);
+        return;
+    }
+    if (status == 0 && kv_slice_equal(name, kv_slice_str("names"))) {
+        respond_names(conn);
         return;
     }
     status = status ? status : submit(conn, name, parameters, &decoded);

@@ -42,12 +42,28 @@ bool kv_console_owns(const struct kv_http_request *request)
 
 static bool writes(struct kv_slice path)
 {
-    return is(path, "/console/api/edit") || is(path, "/console/api/delete");
+    return is(path, "/console/api/edit") || is(path, "/console/api/delete") ||
+           is(path, "/console/api/create") || is(path, "/console/api/add") ||
+           is(path, "/console/api/replace") || is(path, "/console/api/remove");
 }
 
-bool kv_console_is_write(const struct kv_http_request *request)
+/* The names in such a read may be too long for a head. */
+static bool reads_with_body(struct kv_slice path)
+{
+    return is(path, "/console/api/hash") || is(path, "/console/api/set") ||
+           is(path, "/console/api/field") || is(path, "/console/api/probes") ||
+           is(path, "/console/api/sizes") || is(path, "/console/api/lease") ||
+           is(path, "/console/api/names");
+}
+
+static bool is_write(const struct kv_http_request *request)
 {
     return is(request->method, "POST") && writes(request->path);
+}
+
+bool kv_console_takes_body(const struct kv_http_request *request)
+{
+    return is(request->method, "POST") && (writes(request->path) || reads_with_body(request->path));
 }
 
 int kv_console_note(struct kv_http_conn *conn,
@@ -56,7 +72,7 @@ int kv_console_note(struct kv_http_conn *conn,
 {
     struct kv_console_conn *console = &conn->console;
 
-    console->is_write = kv_console_is_write(request);
+    console->is_write = is_write(request);
     console->is_cross_origin = request->is_cross_origin;
 
     kv_buf_init(&console->target, conn->conn.protocol->message_bytes_max);

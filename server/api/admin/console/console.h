@@ -39,8 +39,8 @@ extern const char kv_console_fields[];
 /* --- console.c: the guards, and the files --- */
 /* Tells whether the request is for the console. */
 bool kv_console_owns(const struct kv_http_request *request);
-/* Tells whether it is a POST to an endpoint that writes. */
-bool kv_console_is_write(const struct kv_http_request *request);
+/* Tells whether it is a POST to an endpoint that has a body. */
+bool kv_console_takes_body(const struct kv_http_request *request);
 /* Keeps what kv_console_serve() needs of a head. KV_BUSY. */
 int kv_console_note(struct kv_http_conn *conn,
                     const struct kv_http_request *request,

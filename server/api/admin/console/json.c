@@ -2,13 +2,17 @@
 
 #include "proto/bytes.h"
 #include "proto/json.h"
+#include "proto/keyspace.h"
+#include "proto/names/key_name.h"
 #include "proto/redis/glob.h"
 #include "server/api/admin/console/limits.h"
 #include "server/api/admin/vitals.h"
 
 #include <stdlib.h>
+#include <string.h>
 
-static size_t item_bytes_max(const ProtobufCMessage *message, const ProtobufCFieldDescriptor *field)
+static size_t
+item_bytes_max(const ProtobufCMessage *message, const ProtobufCFieldDescriptor *field, size_t)
 {
     const bool is_key = message->descriptor == &kv__key_value__descriptor &&
                         field->offset == offsetof(Kv__KeyValue, key);
@@ -17,18 +21,32 @@ static size_t item_bytes_max(const ProtobufCMessage *message, const ProtobufCFie
     return is_key || is_cursor ? KV_LONG_KEY_BYTES_MAX : KV_CONSOLE_ELEMENT_BYTES_MAX;
 }
 
-static size_t reply_bytes_max(const ProtobufCMessage *message,
-                              const ProtobufCFieldDescriptor *field)
+/* The page needs a whole name to change its element. */
+static size_t
+name_bytes_max(const ProtobufCMessage *, const ProtobufCFieldDescriptor *, size_t size)
 {
-    const bool is_value = message->descriptor == &kv__key_value__descriptor &&
-                          field->offset != offsetof(Kv__KeyValue, key);
+    return size <= KV_CONSOLE_NAME_BYTES_MAX ? size : KV_CONSOLE_ELEMENT_BYTES_MAX;
+}
 
-    if (!is_value) {
-        return item_bytes_max(message, field);
+static size_t
+edited_bytes_max(const ProtobufCMessage *, const ProtobufCFieldDescriptor *, size_t size)
+{
+    return size <= KV_CONSOLE_EDITED_BYTES_MAX ? size : KV_CONSOLE_ELEMENT_BYTES_MAX;
+}
+
+static size_t
+reply_bytes_max(const ProtobufCMessage *message, const ProtobufCFieldDescriptor *field, size_t size)
+{
+    if (message->descriptor == &kv__key_value__descriptor &&
+        field->offset != offsetof(Kv__KeyValue, key)) {
+        return size <= KV_CONSOLE_WHOLE_BYTES_MAX ? size : KV_CONSOLE_VALUE_BYTES_MAX;
     }
-    return ((const Kv__KeyValue *)message)->value.len <= KV_CONSOLE_WHOLE_BYTES_MAX
-               ? KV_CONSOLE_WHOLE_BYTES_MAX
-               : KV_CONSOLE_VALUE_BYTES_MAX;
+    if (message->descriptor == &kv__key_value__descriptor ||
+        message->descriptor == &kv__lease_info_result__descriptor ||
+        strcmp(field->name, "cursor") == 0) {
+        return size;
+    }
+    return name_bytes_max(message, field, size);
 }
 
 static size_t list_max(const ProtobufCMessage *message)
@@ -37,16 +55,43 @@ static size_t list_max(const ProtobufCMessage *message)
                                                          : KV_CONSOLE_ROWS_MAX;
 }
 
+static size_t list_without_elements(const ProtobufCMessage *message)
+{
+    return message->descriptor == &kv__elements_result__descriptor ? 0 : KV_CONSOLE_PROBES_MAX;
+}
+
 static const struct kv_json_style reply_style = {
     .base64 = KV_BASE64_URL, .bytes_max = reply_bytes_max, .list_max = list_max};
 static const struct kv_json_style item_style = {
     .base64 = KV_BASE64_URL, .bytes_max = item_bytes_max, .list_max = list_max};
+static const struct kv_json_style edited_style = {
+    .base64 = KV_BASE64_URL, .bytes_max = edited_bytes_max, .list_max = list_max};
+/* The request bounds its lists. */
+static const struct kv_json_style scan_style = {.base64 = KV_BASE64_URL, .omits_defaults = true};
+static const struct kv_json_style cursors_style = {
+    .base64 = KV_BASE64_URL, .bytes_max = name_bytes_max, .list_max = list_without_elements};
 
-int kv_console_json_reply(struct kv_buf *to, const Kv__Reply *reply)
+static const struct kv_json_style *style_of(enum kv_console_form form)
+{
+    switch (form) {
+    case KV_CONSOLE_BRIEF:
+        return &item_style;
+    case KV_CONSOLE_EDITED:
+        return &edited_style;
+    case KV_CONSOLE_SCAN:
+        return &scan_style;
+    case KV_CONSOLE_CURSORS:
+        return &cursors_style;
+    default:
+        return &reply_style;
+    }
+}
+
+int kv_console_json_reply(struct kv_buf *to, const Kv__Reply *reply, enum kv_console_form form)
 {
     struct kv_json_writer writer = {.to = to};
 
-    kv_json_put_message(&writer, NULL, &reply->base, &reply_style);
+    kv_json_put_message(&writer, NULL, &reply->base, style_of(form));
     return writer.status;
 }
 
@@ -160,6 +205,31 @@ int kv_console_json_busy(struct kv_buf *to,
         kv_json_put_string(&writer, "prefix", busy->prefixes[i].text);
         kv_json_put_uint(&writer, "changes", busy->prefixes[i].changes);
         kv_json_end_object(&writer);
+    }
+    kv_json_end_array(&writer);
+    kv_json_end_object(&writer);
+    return writer.status;
+}
+
+int kv_console_json_names(struct kv_buf *to, struct kv_slice keys, const char *table_prefix)
+{
+    const struct kv_slice database_prefix = kv_slice_of(KV_DATABASE_PREFIX, KV_DATABASE_BYTES - 1);
+    struct kv_json_writer writer = {.to = to};
+    uint8_t buffer[KV_CONSOLE_NAME_BYTES_MAX];
+    struct kv_slice key;
+
+    kv_json_begin_object(&writer, NULL);
+    kv_json_put_base64(&writer, "database_prefix", "", database_prefix, KV_BASE64_URL);
+    kv_json_put_base64(&writer, "table_prefix", "", kv_slice_str(table_prefix), KV_BASE64_URL);
+    kv_json_begin_array(&writer, "names");
+    for (size_t i = 0; i < KV_CONSOLE_SCAN_KEYS_MAX && kv_console_next_part(&keys, &key); i++) {
+        const struct kv_slice name = kv_key_name(key, buffer, sizeof buffer);
+
+        if (name.data == key.data) {
+            kv_json_put_null(&writer, NULL);
+        } else {
+            kv_json_put_base64(&writer, NULL, "", name, KV_BASE64_URL);
+        }
     }
     kv_json_end_array(&writer);
     kv_json_end_object(&writer);

@@ -4,12 +4,14 @@
 #define KV_CONSOLE_JSON_H
 
 #include "common/text/busy.h"
-#include "proto/kv.pb-c.h"
+#include "server/api/admin/console/query.h"
 
 struct kv_vitals;
 
 /* Each appends one object. KV_TOO_LARGE, KV_NO_MEMORY: of `to`. */
-int kv_console_json_reply(struct kv_buf *to, const Kv__Reply *reply) KV_MUST_CHECK;
+int kv_console_json_reply(struct kv_buf *to,
+                          const Kv__Reply *reply,
+                          enum kv_console_form form) KV_MUST_CHECK;
 int kv_console_json_item(struct kv_buf *to, const Kv__StreamItem *item) KV_MUST_CHECK;
 /* Has the first keys of the range that match. If it did not examine all, `last` is the last key
  * that it did. A fiber may pause in it. */
@@ -28,6 +30,11 @@ int kv_console_json_busy(struct kv_buf *to,
                          const struct kv_busy *busy,
                          double seconds,
                          bool is_complete) KV_MUST_CHECK;
+/* keys: parts of a body. Has the name of each, or null for a plain key, and the prefixes below
+ * which databases and tables lie. */
+int kv_console_json_names(struct kv_buf *to,
+                          struct kv_slice keys,
+                          const char *table_prefix) KV_MUST_CHECK;
 int kv_console_json_user(struct kv_buf *to, const char *name, bool may_edit) KV_MUST_CHECK;
 
 #endif

@@ -3,6 +3,9 @@
 import {arrayOf, messageOf} from "./show.js";
 
 const HOME_SLOT = 16384;
+const BODY_BYTES_MAX = 128 << 10;
+const PARTS_MAX = 500;
+const SIZE_BYTES = 4; // before each part
 
 export class Refusal extends Error {
     constructor(code, message) {
@@ -43,7 +46,28 @@ async function send(name, parameters, {signal, method, body}) {
     return answer;
 }
 
-export const ask = (name, parameters = {}, signal = undefined) => send(name, parameters, {signal});
+// Returns the body that has these parts, which are bytes.
+export const bodyOf = parts => parts.map(part =>
+    String.fromCharCode(...[0, 8, 16, 24].map(bits => part.length >> bits & 0xff)) + part).join("");
+
+// Divides parts into lists that each fit a body.
+export function batchesOf(parts) {
+    const batches = [];
+    let size = Infinity;
+
+    for (const part of parts) {
+        size += SIZE_BYTES + part.length;
+        if (size > BODY_BYTES_MAX || batches.at(-1).length === PARTS_MAX) {
+            batches.push([]);
+            size = SIZE_BYTES + part.length;
+        }
+        batches.at(-1).push(part);
+    }
+    return batches;
+}
+
+export const ask = (name, parameters = {}, signal = undefined, parts = undefined) =>
+    send(name, parameters, {signal, ...parts && {method: "POST", body: arrayOf(bodyOf(parts))}});
 export const write = (name, parameters, bytes) => send(name, parameters, {method: "POST", body: arrayOf(bytes)});
 
 // Tells whether the same request would be refused again. Each try would be in the audit log.

@@ -3,7 +3,7 @@
 import {ask, isFinal, pause} from "./api.js";
 import {Chart} from "./chart.js";
 import {showScope, showShards} from "./shards.js";
-import {byId, cell, countText, durationText, element, facts, rateText, row, sizeText} from "./show.js";
+import {barOf, byId, cell, countText, durationText, element, facts, rateText, row, sizeText} from "./show.js";
 import {verdictOf} from "./verdict.js";
 
 const INTERVAL_MS = 1000;
@@ -24,13 +24,6 @@ const latency = new Chart(byId("latency"), {names: ["median", "p99"], valueText:
 
 const isShown = () => !document.hidden && !byId("cluster-view").hidden;
 const small = text => element("small", "", text);
-
-function barOf(share, className = "") {
-    const bar = element("div", `bar ${className}`);
-
-    bar.style.width = `${100 * Math.min(share, 1)}%`;
-    return bar;
-}
 
 // Returns the parts of "used of limit". A limit of 0 is none.
 function gaugeOf(used, limit) {

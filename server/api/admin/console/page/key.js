@@ -1,57 +1,19 @@
 // One key: its facts, its value and its past versions.
 
 import {ask} from "./api.js";
-import {deleterOf, editorOf} from "./edit.js";
+import {collectionOf, COLLECTIONS} from "./collection.js";
+import {creatorOf, deleterOf, editorOf, READ_ONLY} from "./edit.js";
 import {formatJson} from "./json.js";
+import {namesOf} from "./names.js";
+import {FIRST} from "./pages.js";
 import {
-    blockOf, briefOf, button, byId, cell, countText, durationText, element, facts, idText, lineOf, note,
-    pairsText, row, sizeText, stringValueOf, toWire, typeText,
+    addressOf, blockOf, button, byId, countText, durationText, element, facts, lineOf, link, note, sizeText,
+    stringValueOf, toWire, typeText,
 } from "./show.js";
 import {versionsOf} from "./versions.js";
 
-// For each type: the names of the columns, and the rows of an answer.
-export const COLLECTIONS = {
-    hash: [["Field", "Value"],
-        ({hash_scan}) => hash_scan.fields.map(({name, value}) => [briefOf(name), briefOf(value)])],
-    list: [["Index", "Element"],
-        ({list_range}) => list_range.elements.map((value, i) => [`${i}`, briefOf(value)])],
-    set: [["Member"], ({set_members}) => set_members.elements.map(value => [briefOf(value)])],
-    zset: [["Member", "Score"],
-        ({zset_range}) => zset_range.members.map(({member, score}) => [briefOf(member), `${score}`])],
-    stream: [["Id", "Fields"],
-        ({stream_range}) => stream_range.entries.map(entry => [idText(entry.id), pairsText(entry)])],
-};
-
-let showing; // the AbortController of the key that is shown
-
-function tableOf(columns, rows) {
-    return element("table", "",
-        element("thead", "", row(...columns.map(name => element("th", "", name)))),
-        element("tbody", "", ...rows.map(texts => row(...texts.map(text => cell("data", text))))));
-}
-
-async function groupsOf(kv, signal) {
-    const {groups} = (await ask("groups", {key: kv.key}, signal)).stream_info;
-    const rows = groups.map(group => [
-        briefOf(group.name), idText(group.last_id), group.lag === "-1" ? "unknown" : countText(group.lag),
-        countText(group.pending_count), countText(group.consumer_count),
-    ]);
-
-    return rows.length > 0 ? [tableOf(["Group", "Delivered up to", "Lag", "Pending", "Consumers"], rows)] : [];
-}
-
-async function collectionOf(kv, signal) {
-    const type = typeText(kv.type);
-    const [columns, rowsOf] = COLLECTIONS[type];
-    const rows = rowsOf(await ask(type, {key: kv.key}, signal));
-    const which = type === "stream" ? "newest" : "first";
-
-    return [
-        ...type === "stream" ? await groupsOf(kv, signal) : [],
-        tableOf(columns, rows),
-        note(rows.length < kv.elements ? `The ${which} ${rows.length} of ${countText(kv.elements)}.` : ""),
-    ];
-}
+let showing; // the AbortController of what is drawn
+let shownView;
 
 // Returns the block of a value, and for JSON the button that switches its form.
 function blockAndSwitchOf(value) {
@@ -77,7 +39,7 @@ function stringOf(kv, mayEdit, reload) {
     const [block, ...buttons] = blockAndSwitchOf(value);
     const edit = button("Edit", () => {
         whole.replaceChildren(...editorOf(kv, reload));
-        whole.firstChild.focus();
+        whole.querySelector("textarea").focus();
     });
     const remove = button("Delete", () => actions.replaceWith(...deleterOf(kv, reload)));
     const actions = element("div", "actions", edit, remove, ...buttons);
@@ -85,11 +47,19 @@ function stringOf(kv, mayEdit, reload) {
         note(value.isCut ? `The first ${sizeText(value.bytes.length)} of ${sizeText(value.size)}. ` +
             "It is too large to edit here." : ""),
         actions,
-        note(mayEdit ? "" : "To edit, start the node with --console-edit or KVD_CONSOLE_EDIT=true."));
+        note(mayEdit ? "" : READ_ONLY));
 
     edit.disabled = !mayEdit || value.isCut;
     remove.disabled = !mayEdit;
     return whole;
+}
+
+function counterOf(kv, mayEdit, reload) {
+    const remove = button("Delete", () => actions.replaceWith(...deleterOf(kv, reload)));
+    const actions = element("div", "actions", remove);
+
+    remove.disabled = !mayEdit;
+    return element("div", "", element("pre", "data", kv.counter), actions);
 }
 
 async function historyOf(key, signal) {
@@ -98,23 +68,21 @@ async function historyOf(key, signal) {
     return versions.length > 0 ? [element("h3", "", "Versions"), ...versions] : [];
 }
 
-async function contentOf(key, kv, signal, reload) {
-    if (typeText(kv.type) in COLLECTIONS) {
-        return collectionOf(kv, signal);
-    }
+async function contentOf(view, kv, signal) {
     if (kv.type === "TYPE_LIMITER") {
         return [note("A rate limiter has no value to show.")];
     }
-    return [
-        kv.type === "TYPE_COUNTER" ? element("pre", "data", kv.counter) :
-            stringOf(kv, (await ask("user", {}, signal)).may_edit, reload),
-        ...await historyOf(key, signal),
-    ];
+    const mayEdit = (await ask("user", {}, signal)).may_edit;
+
+    if (typeText(kv.type) in COLLECTIONS) {
+        return collectionOf(view, kv, mayEdit, signal);
+    }
+    return [(kv.type === "TYPE_COUNTER" ? counterOf : stringOf)(kv, mayEdit, view.draw), ...await historyOf(view.key, signal)];
 }
 
-async function detailOf(key, kv, signal, reload) {
+async function detailOf(view, kv, signal) {
     if (!kv) {
-        return [note("This key does not exist."), ...await historyOf(key, signal)];
+        return [note("This key does not exist."), ...await historyOf(view.key, signal)];
     }
     const isCollection = typeText(kv.type) in COLLECTIONS;
     const now = kv.expires_at_ms > 0 && (await ask("status", {}, signal)).status.cluster_time_ms;
@@ -127,33 +95,72 @@ async function detailOf(key, kv, signal, reload) {
             ["Revision", countText(kv.mod_revision)],
             ["Version", countText(kv.version)],
             now && ["Expires in", durationText(kv.expires_at_ms - now)],
-            kv.lease_id !== "0" && ["Lease", kv.lease_id],
+            kv.lease_id !== "0" && ["Lease", link(addressOf("leases", {lease: kv.lease_id}), kv.lease_id)],
         ].filter(Boolean))),
-        ...await contentOf(key, kv, signal, reload),
+        ...await contentOf(view, kv, signal),
     ];
 }
 
-// key: bytes; empty for none. onRead: is called with whether the key exists.
-export async function showKey(key, onRead) {
+async function draw(view, onRead) {
     showing?.abort();
     showing = new AbortController();
     const {signal} = showing;
-    let parts;
+    let [name, parts] = [lineOf(view.key), []];
 
-    if (!key) {
-        byId("detail").replaceChildren(note("Choose a key to see its value."));
-        return;
-    }
     try {
-        const [kv] = (await ask("key", {key: toWire(key)}, signal)).range.kvs;
+        name = (await namesOf([view.key], signal))(view.key);
+        const [kv] = (await ask("key", {key: toWire(view.key)}, signal)).range.kvs;
 
-        onRead(kv !== undefined);
-        parts = await detailOf(key, kv, signal, () => signal.aborted || showKey(key, onRead));
+        // A place belongs to one type.
+        view.place = kv?.type === view.type ? view.place : FIRST;
+        view.type = kv?.type;
+        onRead(kv);
+        parts = await detailOf(view, kv, signal);
     } catch (error) {
+        view.place = FIRST;
         parts = [element("p", "bad", error.message)];
     }
     if (!signal.aborted) {
-        byId("detail").replaceChildren(element("h2", "data", lineOf(key)), ...parts);
+        // A draft stays, also if its key is gone.
+        byId("detail").replaceChildren(element("h2", "data", name), ...parts.includes(view.form) ? [] : [view.form], ...parts);
         byId("detail").firstChild.scrollIntoView({block: "nearest"});
     }
+}
+
+function showInstead(...parts) {
+    showing?.abort();
+    shownView = undefined;
+    byId("detail").replaceChildren(...parts);
+}
+
+// key: bytes; empty for none. onRead: is called with the KeyValue, or undefined.
+export function showKey(key, onRead) {
+    // What outlasts a new drawing: the page of a collection, and the form that changes it.
+    const view = shownView = {
+        key,
+        place: FIRST,
+        form: element("div", "form"),
+        draw: () => view === shownView && draw(view, onRead),
+        open(parts) {
+            view.form.replaceChildren(...parts);
+            view.form.scrollIntoView({block: "nearest"});
+            view.form.querySelector("input:read-write, textarea")?.focus();
+        },
+        close() {
+            view.form.replaceChildren();
+            return view.draw();
+        },
+    };
+
+    if (key) {
+        view.draw();
+    } else {
+        showInstead(note("Choose a key to see its value."));
+    }
+}
+
+// The arguments are those of creatorOf(), after the title of the database.
+export function showCreator(title, ...others) {
+    showInstead(element("h2", "", "New key ", element("span", "quiet", title)), ...creatorOf(...others));
+    byId("detail").querySelector("input").focus();
 }

@@ -1,9 +1,12 @@
 // The view Keys: a tree that is read level by level, or the keys that match a pattern.
 
 import {ask} from "./api.js";
-import {COLLECTIONS, showKey} from "./key.js";
+import {COLLECTIONS} from "./collection.js";
+import {READ_ONLY} from "./edit.js";
+import {showCreator, showKey} from "./key.js";
+import {afterAll, folderOf, isInTable, learnPrefixes, listSpaces, namesOf, titleOf} from "./names.js";
 import {isShard} from "./shards.js";
-import {byId, bytesOf, countText, element, fromWire, keysAddress, lineOf, link, toWire, typeText} from "./show.js";
+import {byId, bytesOf, countText, element, fromWire, keysAddress, link, toWire, typeText} from "./show.js";
 
 const WILDCARD = /[*?[]/;
 const SEPARATOR = /[/:]/;
@@ -14,25 +17,21 @@ const REQUESTS_MAX = 25;
 const OPENED_LEVELS_MAX = 8; // on the way to the key of a link
 const SEARCH_KEYS_MAX = 10000; // that one request examines
 
-const shown = {search: undefined, key: undefined};
+// space: the prefix of the chosen database or table.
+const shown = {space: undefined, search: undefined, key: undefined};
+const addressOf = key => keysAddress(shown.search, key, shown.space);
 
 // ---------------------------------------------------------------- rows
 
-// Returns the least bytes after all that begin with `bytes`; null if there are none.
-function afterAll(bytes) {
-    const kept = bytes.replace(/\xff+$/, "");
+// Returns the rest of the least key after prefix + name; null if there is none.
+export const afterKey = (prefix, name) => (prefix + name).length === KEY_BYTES_MAX ? afterAll(name) : `${name}\0`;
 
-    return kept ? kept.slice(0, -1) + String.fromCharCode(kept.charCodeAt(kept.length - 1) + 1) : null;
+function kindText({type, elements}) {
+    return typeText(type) in COLLECTIONS ? `${typeText(type)} · ${countText(elements)}` : typeText(type);
 }
 
-// Returns the rest of the least key after prefix + name; null if there is none.
-const afterKey = (prefix, name) => (prefix + name).length === KEY_BYTES_MAX ? afterAll(name) : `${name}\0`;
-
-function keyItem(prefix, name, kv) {
-    const type = typeText(kv.type);
-    const key = prefix + name;
-    const item = link(keysAddress(shown.search, key), element("span", "data", lineOf(name || prefix)),
-        element("span", "quiet", type in COLLECTIONS ? `${type} · ${countText(kv.elements)}` : type));
+function keyItem(key, title, kv) {
+    const item = link(addressOf(key), element("span", "data", title), element("span", "quiet", kindText(kv)));
 
     item.ariaCurrent = key === shown.key;
     // The address of the key that is shown does not change, and causes no event.
@@ -56,8 +55,8 @@ function appendMore(list, problem, showMore) {
 
 // ---------------------------------------------------------------- the tree
 
-function folderItem(prefix, name) {
-    const button = element("button", "", element("span", "data", lineOf(name)));
+function folderItem(prefix, folder, title) {
+    const button = element("button", "", element("span", "data", title));
     const item = element("li", "", button);
 
     button.ariaExpanded = false;
@@ -65,32 +64,30 @@ function folderItem(prefix, name) {
         item.querySelector("ul")?.remove();
         button.ariaExpanded = button.ariaExpanded !== "true";
         if (button.ariaExpanded === "true") {
-            showLevel(item.appendChild(element("ul", "")), prefix + name, "");
+            showLevel(item.appendChild(element("ul", "")), folder, "");
         }
     };
-    if (shown.key.startsWith(prefix + name) && prefix.split(SEPARATOR).length <= OPENED_LEVELS_MAX) {
+    if (shown.key.startsWith(folder) && prefix.split(SEPARATOR).length <= OPENED_LEVELS_MAX) {
         button.onclick();
     }
     return item;
 }
 
 // Appends the keys and folders of one answer. Returns where the next one begins, or null.
-function appendRange(list, prefix, {kvs, more, cursor}) {
-    let folder, name;
+async function appendRange(list, prefix, {kvs, more, cursor}) {
+    const items = kvs.map(kv => ({kv, key: fromWire(kv.key), folder: folderOf(fromWire(kv.key), prefix, SEPARATOR)}))
+        .filter(({folder}, i, all) => !folder || folder !== all[i - 1]?.folder);
+    const nameOf = await namesOf([prefix, ...items.map(({key, folder}) => folder || key)]);
+    const folder = items.at(-1)?.folder.slice(prefix.length);
 
-    for (const kv of kvs) {
-        name = fromWire(kv.key).slice(prefix.length);
-        if (folder && name.startsWith(folder)) {
-            continue;
-        }
-        folder = name.slice(0, name.search(SEPARATOR) + 1);
-        list.append(folder ? folderItem(prefix, folder) : keyItem(prefix, name, kv));
-    }
+    list.append(...items.map(item => item.folder ? folderItem(prefix, item.folder, nameOf(item.folder, prefix)) :
+        keyItem(item.key, nameOf(item.key, prefix), item.kv)));
     if (!more) {
         return null;
     }
     // On a shard the cursor may have passed keys that are not served here.
-    name = fromWire(cursor).slice(prefix.length);
+    const name = fromWire(cursor).slice(prefix.length);
+
     return folder && name.startsWith(folder) ? afterAll(folder) : afterKey(prefix, name);
 }
 
@@ -106,10 +103,11 @@ async function showLevel(list, prefix, from) {
     let problem;
 
     try {
+        await learnPrefixes();
         for (let i = 0; from !== null && i < REQUESTS_MAX && list.childElementCount < rowsMax; i++) {
             const {range} = await ask("keys", {prefix: toWire(prefix), from: toWire(from)});
 
-            from = appendRange(list, prefix, range);
+            from = await appendRange(list, prefix, range);
         }
     } catch (error) {
         problem = error.message;
@@ -128,8 +126,10 @@ async function searchOnce(list, search) {
     const {prefix, pattern, from, limit} = search;
     const {kvs, examined, last} =
         await ask("search", {prefix: toWire(prefix), pattern: toWire(pattern), from: toWire(from), limit});
+    const keys = kvs.map(kv => fromWire(kv.key));
+    const nameOf = await namesOf([search.space, ...keys]);
 
-    list.append(...kvs.map(kv => keyItem("", fromWire(kv.key), kv)));
+    list.append(...kvs.map((kv, i) => keyItem(keys[i], nameOf(keys[i], search.space), kv)));
     search.examined += examined;
     search.from = last ? afterKey(prefix, fromWire(last).slice(prefix.length)) : null;
     if (list.isConnected) {
@@ -162,49 +162,101 @@ async function showMatches(list, search) {
 
 // ---------------------------------------------------------------- the view
 
-function showList(text) {
+async function showSpaces() {
+    // The list of keys shows the same error.
+    const listed = await listSpaces().catch(() => null);
+
+    if (listed) {
+        const spaces = [...new Set([...listed, shown.space])].filter(Boolean);
+
+        byId("keys-space").replaceChildren(new Option("All keys", ""), ...spaces.map(space => new Option(titleOf(space), toWire(space))));
+        byId("keys-space").value = toWire(shown.space);
+        byId("keys-space").disabled = spaces.length === 0;
+    }
+}
+
+function showList(text, space) {
     // A new list, so that answers for the former one are not seen.
     const list = byId("tree").cloneNode();
 
+    shown.space = space;
     shown.search = byId("keys-prefix").value = text;
     byId("tree").replaceWith(list);
     byId("keys-state").textContent = "";
+    showSpaces();
     if (WILDCARD.test(text)) {
-        const pattern = bytesOf(text, "\\");
+        const pattern = space.replace(/[*?[\\]/g, "\\$&") + bytesOf(text, "\\");
         const prefix = pattern.match(/^(?:\\[^]|[^*?[\\])*/)[0].replace(/\\([^])/g, "$1");
 
-        showMatches(list, {prefix, pattern, from: "", limit: SEARCH_KEYS_MAX, examined: 0});
+        showMatches(list, {space, prefix, pattern, from: "", limit: SEARCH_KEYS_MAX, examined: 0});
     } else {
-        showLevel(list, bytesOf(text), "");
+        showLevel(list, space + bytesOf(text), "");
     }
 }
 
 function choose(key) {
-    const address = keysAddress(shown.search, key);
+    const address = addressOf(key);
 
     shown.key = key;
     for (const item of byId("tree").querySelectorAll("a")) {
         item.ariaCurrent = item.getAttribute("href") === address;
     }
-    showKey(key, exists => byId("tree").querySelector("[aria-current=true]")?.classList.toggle("gone", !exists));
+    showKey(key, kv => {
+        const item = byId("tree").querySelector("[aria-current=true]");
+
+        item?.classList.toggle("gone", !kv);
+        if (item && kv) {
+            item.lastChild.textContent = kindText(kv);
+        }
+    });
 }
 
 // Shows what the parameters of the address name.
 export function showKeys(parameters) {
-    const [search, key] = [parameters.get("search") ?? "", bytesOf(parameters.get("key") ?? "")];
+    const [space, key] = ["in", "key"].map(name => bytesOf(parameters.get(name) ?? ""));
+    const search = parameters.get("search") ?? "";
 
-    if (search !== shown.search) {
-        showList(search);
+    if (search !== shown.search || space !== shown.space) {
+        showList(search, space);
     }
     if (key !== shown.key) {
         choose(key);
     }
 }
 
+function showSearch(text, space) {
+    showList(text, space);
+    location.hash = addressOf(shown.key);
+}
+
+async function offerNewKey() {
+    const {space} = shown;
+    const start = WILDCARD.test(shown.search) ? "" : bytesOf(shown.search);
+
+    try {
+        await learnPrefixes();
+        const refusal = !(await ask("user")).may_edit ? READ_ONLY :
+            isInTable(space) ? "Create items with a DynamoDB client, which also updates the indexes." : "";
+
+        byId("keys-state").textContent = refusal;
+        if (!refusal) {
+            showCreator(space && `in ${titleOf(space).toLowerCase()}`, space, start, key => {
+                choose(key || shown.key);
+                if (key) {
+                    showSearch(key.startsWith(space + start) ? shown.search : "", space);
+                }
+            });
+        }
+    } catch (error) {
+        byId("keys-state").textContent = error.message;
+    }
+}
+
 export function startKeys() {
+    byId("keys-new").onclick = offerNewKey;
+    byId("keys-space").onchange = () => showSearch("", fromWire(byId("keys-space").value));
     byId("keys-form").onsubmit = event => {
         event.preventDefault();
-        showList(byId("keys-prefix").value);
-        location.hash = keysAddress(shown.search, shown.key);
+        showSearch(byId("keys-prefix").value, shown.space);
     };
 }

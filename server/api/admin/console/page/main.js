@@ -2,8 +2,12 @@
 
 import {startCluster} from "./cluster.js";
 import {showKeys, startKeys} from "./keys.js";
+import {showLeases, startLeases} from "./leases.js";
+import {showMemory, startMemory} from "./memory.js";
 import {byId} from "./show.js";
 import {startWatch} from "./watch.js";
+
+const SHOW = {keys: showKeys, memory: showMemory, leases: showLeases};
 
 function showView() {
     const [, name, parameters] = location.hash.match(/^([^?]*)(.*)/);
@@ -14,15 +18,17 @@ function showView() {
         link.ariaCurrent = link === chosen;
         byId(`${link.dataset.view}-view`).hidden = link !== chosen;
     }
-    if (name === "#keys") {
-        // A visit to another view leaves the search, the key and a draft as they are.
+    if (name === "#keys" || name === "#memory") {
+        // A visit to another view leaves a search, a key, a draft and a measurement as they are.
         chosen.href = location.hash;
-        showKeys(new URLSearchParams(parameters));
     }
+    SHOW[chosen.dataset.view]?.(new URLSearchParams(parameters));
 }
 
 addEventListener("hashchange", showView);
 showView();
 startCluster();
 startKeys();
+startMemory();
+startLeases();
 startWatch();

@@ -6,10 +6,10 @@ const CONTROLLER_SILENT_MS = 30000; // three of its reports
 
 export const isShard = () => !byId("keys-scope").hidden;
 
-// Says in the views Keys and Watch which keys they have.
+// Says in the views Keys, Memory and Watch which keys they have.
 export function showScope({shard_mode: mode, shard}) {
     byId("shards-card").hidden = mode === "SHARDS_OFF";
-    for (const scope of [byId("keys-scope"), byId("watch-scope")]) {
+    for (const scope of [byId("keys-scope"), byId("memory-scope"), byId("watch-scope")]) {
         scope.hidden = mode !== "SHARDS_ON";
         scope.textContent = shard ? `Only the keys of the slots that shard ${shard} serves.` :
             "This cluster is no shard now, and serves no keys.";

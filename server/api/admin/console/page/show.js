@@ -2,6 +2,9 @@
 //
 // Bytes are kept in strings, one byte in each character. Such strings compare as keys do.
 
+const BRIEF_BYTES_MAX = 256;
+const TEXT_CHARACTERS_MAX = 120;
+
 export const byId = id => document.getElementById(id);
 
 // Strings among the children become text nodes, never markup.
@@ -30,18 +33,43 @@ export function button(text, action, className = "") {
     return made;
 }
 
-// Returns the address of the view Keys. search: as it is typed. key: bytes. Either may be empty.
-export function keysAddress(search, key) {
-    const parameters = new URLSearchParams([["search", search], ["key", lineOf(key)]].filter(([, text]) => text));
+// Returns the address of a view. Empty parameters are left out.
+export function addressOf(view, parameters) {
+    const query = new URLSearchParams(Object.entries(parameters).filter(([, text]) => text));
 
-    return `#keys?${parameters}`.replace(/%2F|%3A/g, decodeURIComponent);
+    return `#${view}?${query}`.replace(/%2F|%3A/g, decodeURIComponent);
 }
+
+// Returns the address of the view Keys. search: as it is typed. key, and the prefix of the chosen
+// database or table: bytes. Each may be empty.
+export const keysAddress = (search, key, space = "") => addressOf("keys", {in: lineOf(space), search, key: lineOf(key)});
 
 export const link = (href, ...children) => Object.assign(element("a", "", ...children), {href});
 
 export function facts(pairs) {
     return pairs.map(([name, ...value]) =>
         element("div", "", element("dt", "", name), element("dd", "", ...value)));
+}
+
+// A column is its title, or [title, class].
+export function tableOf(columns, rows) {
+    const titles = columns.map(column => [column].flat()).map(([title, className = ""]) => element("th", className, title));
+
+    return element("table", "", element("thead", "", row(...titles)), element("tbody", "", ...rows));
+}
+
+export function barOf(share, className = "") {
+    const bar = element("div", `bar ${className}`);
+
+    bar.style.width = `${100 * Math.min(share, 1)}%`;
+    return bar;
+}
+
+// Returns the beginning of a long text, with a mark.
+export function cutText(text, size = TEXT_CHARACTERS_MAX) {
+    const characters = [...text.slice(0, 2 * size + 1)];
+
+    return characters.length > size ? `${characters.slice(0, size).join("")}…` : text;
 }
 
 // ---------------------------------------------------------------- bytes
@@ -94,9 +122,10 @@ export function stringValueOf(kv) {
 }
 
 export function briefOf(field) {
-    const {bytes, size, isCut} = valueOf(field);
+    const {bytes, size} = valueOf(field);
+    const isCut = size > BRIEF_BYTES_MAX;
 
-    return lineOf(bytes, isCut) + (isCut ? `… (${sizeText(size)})` : "");
+    return lineOf(bytes.slice(0, BRIEF_BYTES_MAX), isCut) + (isCut ? `… (${sizeText(size)})` : "");
 }
 
 // Returns null for bytes that are no text, and for text with characters that reorder it.

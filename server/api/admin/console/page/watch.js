@@ -1,6 +1,7 @@
 // The view Watch: long polls, each from the revision after the last answer.
 
 import {ask, isFinal, pause} from "./api.js";
+import {namesOf} from "./names.js";
 import {
     briefOf, byId, bytesOf, cell, countText, fromWire, idText, keysAddress, lineOf, link, pairsText, row,
     toWire, typeText,
@@ -36,12 +37,12 @@ function addRow(...cells) {
     byId("events").children[ROWS_MAX]?.remove();
 }
 
-function addEvent(event) {
+function addEvent(event, nameOf) {
     const key = fromWire(event.kv.key);
 
     addRow(cell("quiet", event.kv.mod_revision),
         cell(event.kind === "EVENT_PUT" ? "good" : "bad", event.kind.replace("EVENT_", "").toLowerCase()),
-        cell("data", link(keysAddress("", key), lineOf(key))),
+        cell("data", link(keysAddress("", key), nameOf(key))),
         cell("data", changeOf(event)));
 }
 
@@ -50,10 +51,11 @@ function addGap(text) {
 }
 
 // Shows one answer, and moves `place` on. Revision 0 stands for now.
-function takeItem(place, {watch, more_fragments: isFragment}) {
+async function takeItem(place, {watch, more_fragments: isFragment}, signal) {
+    const nameOf = await namesOf(watch.events.map(event => fromWire(event.kv.key)), signal);
     const isCut = isFragment || watch.events_omitted > 0;
 
-    watch.events.forEach(addEvent);
+    watch.events.forEach(event => addEvent(event, nameOf));
     place.revision = BigInt(watch.revision) + 1n;
     if (isCut && place.wasCut) {
         addGap("Changes come faster than this page shows them. The watch skips to now.");
@@ -70,7 +72,7 @@ async function follow(prefix, signal) {
 
     while (!signal.aborted) {
         try {
-            takeItem(place, await ask("watch", {prefix: toWire(prefix), revision: place.revision}, signal));
+            await takeItem(place, await ask("watch", {prefix: toWire(prefix), revision: place.revision}, signal), signal);
             byId("watch-state").textContent = `Watching ${lineOf(prefix) || "all keys"}`;
             await pause(POLL_PAUSE_MS);
         } catch (error) {
