@@ -46,7 +46,9 @@ static void check_console(const struct kv_http_request *request, struct kv_slice
                                         "stream",
                                         "probes",
                                         "sizes",
-                                        "lease"};
+                                        "lease",
+                                        "activity",
+                                        "kill"};
     struct kv_console_input input = {.parameters = request->query,
                                      .body = body,
                                      .scope = {.has_users = true, .has_shards = true}};

@@ -11,7 +11,7 @@ from namespaces import inside, reason_to_skip, run
 from users import ROOT_PASSWORD, add_user, cluster_with_users, ok
 
 ROOT = {"Authorization": basic("root", ROOT_PASSWORD)}
-WRITES = ["edit", "delete", "create", "add", "replace", "remove"]
+WRITES = ["edit", "delete", "create", "add", "replace", "remove", "kill"]
 REQUESTS_MAX = 32
 KEY_BYTES_MAX = 32776
 WHOLE_BYTES_MAX = 128 << 10
@@ -203,6 +203,10 @@ def test_the_longest_keys_and_members_are_listed_and_watched(tmp_path):
     ("list", {"key": b"k", "index": 2**63 - 9}, 400, "no index"),
     ("stream", {"key": b"k", "ms": 2**64}, 400, "below 2^64"),
     ("lease", {"id": "0x1"}, 400, "id is no whole number"),
+    ("activity", {"view": "ALL"}, 400, "names no view"),
+    ("activity", {"view": "CLIENTS", "index": 9901}, 400, "index is too large"),
+    ("kill", {"user": b"ann", "address": b"\0a", "body": b""}, 400, "zero byte"),
+    ("kill", {"body": b""}, 400, "kill needs"),
     ("watch", {"revision": -1}, 400, "no revision"),
     ("watch", {"revision": 2**63}, 400, "no revision"),
 ])
@@ -536,6 +540,17 @@ def test_a_write_needs_the_right_and_is_audited(guarded):
         assert stored(guarded, b"eve/a").value == (b"new" if name == "edit" else b"")
         wait_for_audit(guarded, "request user=eve", "code=OK", words, 'key="eve/a"')
     wait_for_audit(guarded, "refused user=eve", "command=put", 'key="shared"')
+
+
+def test_only_an_operator_sees_and_closes_clients(guarded):
+    kim = new_user(guarded, "kim")
+    client = guarded.user("kim", b"password of kim")
+    selection = {"user": b"kim", "protocol": b"kvd"}
+    assert api(guarded, "activity", kim, view="CLIENTS").code == 403
+    assert api(guarded, "kill", kim, body=b"", **selection).code == 403
+    assert api(guarded, "activity", ROOT, view="CLIENTS", kill=1, **selection).code == 200
+    ok(client.put(b"kim/a", b"1"))
+    assert api(guarded, "kill", ROOT, body=b"", **selection).json["activity"]["selected"] == "1"
 
 
 def test_a_revoked_right_ends_a_poll(guarded):

@@ -187,8 +187,8 @@ def test_members_are_added_edited_and_deleted(page):
     ok(page.node.call(zset_add=kv.ZSetAdd(key=b"zset", members=members)))
     page.show("zset")
     page.browser.click("Add member")
-    for fields, refusal in ({"Member": "m", "Score": "x"}, "a score is"), ({"Score": "3"}, "exists"):
-        page.type(**fields)
+    for score, refusal in ("x", "a score is"), ("3", "exists"):
+        page.type(Member="m", Score=score)
         page.browser.click("Save")
         page.browser.wait_for(".outcome", refusal)
     page.type(Member="n")

@@ -119,12 +119,18 @@ def test_memory_is_summed_by_prefix_as_by_kvctl(chrome, node):
     assert rows[1][3] == size_text(chrome, usage["largest_prefixes"][0]["bytes"])
     assert (len(rows), rows[-1][0], rows[-1][4]) == (31, "others", "73")
     chrome.click("user:")
+    chrome.wait_for("#memory-state", "1,202 keys.")
     chrome.click("7:")
     expect(chrome, "#memory-rows .data", ["k" * 120 + "…", MARKUP.decode(), "name"])
     assert chrome.texts("#memory-path") == ["All keys › user: › 7:"]
+    chrome.run("for (const it of document.querySelectorAll('#memory-form button')) it.click()")
+    chrome.wait_for("#memory-state", "Stopped after 0 B in 0 keys.")
     chrome.press("#memory-path a")
-    for text in "[db 1]", "cart:", "2":
+    chrome.wait_for("#memory-state", "1,305 keys.")
+    for text, rows in ("[db 1]", ["cart:"]), ("cart:", ["2", "1"]):
         chrome.click(text)
+        expect(chrome, "#memory-rows .data", rows)
+    chrome.click("2")
     chrome.wait_for("#detail h2", "[db 1] cart:2")
 
 

@@ -1,4 +1,4 @@
-"""Large collections for the console's tests. Element i has the name `element:` and i in 8 digits."""
+"""Large collections for the console's tests. Element i is `element:` and i in 8 digits."""
 
 from kvcluster import kv
 

@@ -232,6 +232,9 @@ static int render(const struct kv_op *op, const Kv__Reply *reply, struct kv_buf 
         return kv_console_json_shards(to, reply->shard_get);
     case KV_CONSOLE_HISTORY:
         return kv_console_json_history(to, call->vitals);
+    case KV_CONSOLE_ACTIVITY:
+        return kv_console_json_activity(
+            to, reply->activity, call->query->activity.limit - KV_CONSOLE_ROWS_MAX);
     default:
         return kv_console_json_reply(to, reply, form);
     }

@@ -44,7 +44,8 @@ static bool writes(struct kv_slice path)
 {
     return is(path, "/console/api/edit") || is(path, "/console/api/delete") ||
            is(path, "/console/api/create") || is(path, "/console/api/add") ||
-           is(path, "/console/api/replace") || is(path, "/console/api/remove");
+           is(path, "/console/api/replace") || is(path, "/console/api/remove") ||
+           is(path, "/console/api/kill");
 }
 
 /* The names in such a read may be too long for a head. */

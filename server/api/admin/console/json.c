@@ -211,6 +211,17 @@ int kv_console_json_busy(struct kv_buf *to,
     return writer.status;
 }
 
+int kv_console_json_activity(struct kv_buf *to, const Kv__ActivityResult *result, size_t n_skipped)
+{
+    struct kv_json_writer writer = {.to = to};
+    Kv__ActivityResult page = *result;
+
+    page.n_clients = result->n_clients > n_skipped ? result->n_clients - n_skipped : 0;
+    page.clients = page.n_clients > 0 ? result->clients + n_skipped : NULL;
+    kv_json_put_message(&writer, NULL, &page.base, &reply_style);
+    return writer.status;
+}
+
 int kv_console_json_names(struct kv_buf *to, struct kv_slice keys, const char *table_prefix)
 {
     const struct kv_slice database_prefix = kv_slice_of(KV_DATABASE_PREFIX, KV_DATABASE_BYTES - 1);

@@ -30,6 +30,10 @@ int kv_console_json_busy(struct kv_buf *to,
                          const struct kv_busy *busy,
                          double seconds,
                          bool is_complete) KV_MUST_CHECK;
+/* Leaves out the first n_skipped clients. */
+int kv_console_json_activity(struct kv_buf *to,
+                             const Kv__ActivityResult *result,
+                             size_t n_skipped) KV_MUST_CHECK;
 /* keys: parts of a body. Has the name of each, or null for a plain key, and the prefixes below
  * which databases and tables lie. */
 int kv_console_json_names(struct kv_buf *to,

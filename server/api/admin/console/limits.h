@@ -22,6 +22,7 @@
 #define KV_CONSOLE_PROBES_MAX 40u     /* pages that one step of a search reads: about 1 ms */
 #define KV_CONSOLE_SCAN_KEYS_MAX 500u /* listed, measured or named at once: under 1 ms */
 #define KV_CONSOLE_LEASES_MAX 50u     /* of a page; each takes a request of its own */
+#define KV_CONSOLE_CLIENTS_MAX 10000u /* that pages reach: the most that Activity lists */
 #define KV_CONSOLE_CREDIT_BYTES (256 * KV_KIB) /* of a watch: about 2 ms of the http thread */
 #define KV_CONSOLE_POLL_MS 3000u   /* a poll without events: then a closed page frees its place */
 #define KV_CONSOLE_SAMPLE_MS 1000u /* of counting changes by prefix, as in kvctl top */

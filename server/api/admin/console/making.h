@@ -1,5 +1,5 @@
-/* What query.c and change.c share while they make a request. Each function that returns a status
- * sets making->error. */
+/* What query.c, change.c and activity.c share while they make a request. Each function that returns
+ * a status sets making->error. */
 #ifndef KV_CONSOLE_MAKING_H
 #define KV_CONSOLE_MAKING_H
 
@@ -22,7 +22,10 @@ int kv_console_take_key(struct making *making, ProtobufCBinaryData *ret_key) KV_
 int kv_console_take_version(struct making *making,
                             ProtobufCBinaryData *ret_key,
                             int64_t *ret_revision) KV_MUST_CHECK;
-/* These two take 0 for an absent parameter. */
+/* These three take 0 for an absent parameter. */
+int kv_console_take_unsigned(struct making *making,
+                             const char *name,
+                             uint64_t *ret_number) KV_MUST_CHECK;
 int kv_console_take_signed(struct making *making,
                            const char *name,
                            int64_t *ret_number) KV_MUST_CHECK;
@@ -36,5 +39,9 @@ int kv_console_make_add(struct making *making) KV_MUST_CHECK;
 int kv_console_make_replace(struct making *making) KV_MUST_CHECK;
 int kv_console_make_remove(struct making *making) KV_MUST_CHECK;
 int kv_console_make_delete(struct making *making) KV_MUST_CHECK;
+
+/* --- activity.c --- */
+int kv_console_make_activity(struct making *making) KV_MUST_CHECK;
+int kv_console_make_kill(struct making *making) KV_MUST_CHECK;
 
 #endif

@@ -105,26 +105,29 @@ int kv_console_take_signed(struct making *making, const char *name, int64_t *ret
     return 0;
 }
 
-static bool parse_unsigned(struct kv_slice text, uint64_t *number)
+int kv_console_take_unsigned(struct making *making, const char *name, uint64_t *ret_number)
 {
+    const struct kv_slice text = kv_http_parameter(making->parameters, name);
+    uint64_t number = 0;
+
     for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9' || ckd_mul(number, *number, 10) ||
-            ckd_add(number, *number, text.data[i] - '0')) {
-            return false;
+        if (text.data[i] < '0' || text.data[i] > '9' || ckd_mul(&number, number, 10) ||
+            ckd_add(&number, number, text.data[i] - '0')) {
+            return kv_error_set(
+                making->error, KV_INVALID, "the parameter %s is no number below 2^64", name);
         }
     }
-    return true;
+    *ret_number = number;
+    return 0;
 }
 
 int kv_console_take_id(struct making *making, Kv__StreamId *ret_id)
 {
+    int status;
+
     kv__stream_id__init(ret_id);
-    if (!parse_unsigned(kv_http_parameter(making->parameters, "ms"), &ret_id->ms) ||
-        !parse_unsigned(kv_http_parameter(making->parameters, "sequence"), &ret_id->sequence)) {
-        return kv_error_set(
-            making->error, KV_INVALID, "the parameters ms and sequence are numbers below 2^64");
-    }
-    return 0;
+    status = kv_console_take_unsigned(making, "ms", &ret_id->ms);
+    return status ? status : kv_console_take_unsigned(making, "sequence", &ret_id->sequence);
 }
 
 /* An absent limit is the highest one. */
@@ -645,6 +648,8 @@ int kv_console_query_make(const struct kv_console_input *input,
         {"zset", KV__REQUEST__COMMAND_ZSET_RANGE, make_zset},
         {"stream", KV__REQUEST__COMMAND_STREAM_RANGE, make_stream},
         {"groups", KV__REQUEST__COMMAND_STREAM_INFO, make_groups},
+        {"activity", KV__REQUEST__COMMAND_ACTIVITY, kv_console_make_activity},
+        {"kill", KV__REQUEST__COMMAND_ACTIVITY, kv_console_make_kill},
         {"watch", KV__REQUEST__COMMAND_WATCH, make_watch},
         {"prefixes", KV__REQUEST__COMMAND_WATCH, make_prefixes},
     };

@@ -38,6 +38,7 @@ struct kv_console_query {
         KV_CONSOLE_EDITED,   /* the reply, with its one element whole */
         KV_CONSOLE_SCAN,     /* the reply, with long lists and without default values */
         KV_CONSOLE_CURSORS,  /* the reply, without elements */
+        KV_CONSOLE_ACTIVITY, /* the result, with only the last page of its clients */
     } form;
     union {
         Kv__Status status;
@@ -56,6 +57,7 @@ struct kv_console_query {
         Kv__ListIndex list_index;
         Kv__LeaseList lease_list;
         Kv__LeaseInfo lease_info;
+        Kv__Activity activity;
         Kv__Put put;
         Kv__Txn reads;
         struct kv_console_change change;

@@ -98,11 +98,11 @@ function repliesOf({txn}) {
 export const change = async (name, kv, parameters, parts) =>
     repliesOf(await write(name, {key: kv.key, revision: kv.mod_revision, type: typeText(kv.type), ...parameters}, bodyOf(parts)));
 
-async function explain(error, explainConflict) {
+async function explain(error, explainConflict, advice) {
     const say = text => [element("p", "bad", text)];
 
     if (["CLOSED", "DEADLINE", "OUTCOME_UNKNOWN"].includes(error.code)) {
-        return say(`The change may or may not be made: ${error.message}. It is safe to try again.`);
+        return say(`The change may or may not be made: ${error.message}. ${advice}`);
     }
     if (!["CONDITION_FAILED", "WRONG_TYPE"].includes(error.code)) {
         return say(`The change was refused: ${error.code === "EXISTS" ? "this name exists already" : error.message}`);
@@ -116,14 +116,15 @@ async function explain(error, explainConflict) {
 
 // Returns the buttons that make a change or cancel it, and the place for its error. An action is
 // [text, send]. explainConflict: returns elements. done: is called with whether the change was made.
-export function actionsOf(actions, className, explainConflict, done) {
+// advice: follows an unknown outcome.
+export function actionsOf(actions, className, explainConflict, done, advice = "It is safe to try again.") {
     const outcome = element("div", "outcome");
     const buttons = actions.map(([text, send]) => button(text, async () => {
         try {
             await send();
             await done(true);
         } catch (error) {
-            outcome.replaceChildren(...await explain(error, explainConflict));
+            outcome.replaceChildren(...await explain(error, explainConflict, advice));
             outcome.scrollIntoView({block: "nearest"});
         }
     }, className));

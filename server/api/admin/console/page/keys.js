@@ -165,25 +165,32 @@ async function showMatches(list, search) {
 async function showSpaces() {
     // The list of keys shows the same error.
     const listed = await listSpaces().catch(() => null);
+    const select = byId("keys-space");
 
-    if (listed) {
-        const spaces = [...new Set([...listed, shown.space])].filter(Boolean);
-
-        byId("keys-space").replaceChildren(new Option("All keys", ""), ...spaces.map(space => new Option(titleOf(space), toWire(space))));
-        byId("keys-space").value = toWire(shown.space);
-        byId("keys-space").disabled = spaces.length === 0;
+    if (!listed) {
+        return;
     }
+    const spaces = [...new Set(["", ...listed, shown.space])];
+
+    // The list may be open.
+    if (spaces.map(toWire).join() !== [...select.options].map(option => option.value).join()) {
+        select.replaceChildren(...spaces.map(space => new Option(space ? titleOf(space) : "All keys", toWire(space))));
+    }
+    select.value = toWire(shown.space);
+    select.disabled = spaces.length === 1;
 }
 
 function showList(text, space) {
     // A new list, so that answers for the former one are not seen.
     const list = byId("tree").cloneNode();
 
+    if (space !== shown.space || !text) {
+        showSpaces();
+    }
     shown.space = space;
     shown.search = byId("keys-prefix").value = text;
     byId("tree").replaceWith(list);
     byId("keys-state").textContent = "";
-    showSpaces();
     if (WILDCARD.test(text)) {
         const pattern = space.replace(/[*?[\\]/g, "\\$&") + bytesOf(text, "\\");
         const prefix = pattern.match(/^(?:\\[^]|[^*?[\\])*/)[0].replace(/\\([^])/g, "$1");

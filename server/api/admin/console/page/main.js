@@ -4,10 +4,11 @@ import {startCluster} from "./cluster.js";
 import {showKeys, startKeys} from "./keys.js";
 import {showLeases, startLeases} from "./leases.js";
 import {showMemory, startMemory} from "./memory.js";
+import {showRequests} from "./requests.js";
 import {byId} from "./show.js";
 import {startWatch} from "./watch.js";
 
-const SHOW = {keys: showKeys, memory: showMemory, leases: showLeases};
+const SHOW = {keys: showKeys, memory: showMemory, leases: showLeases, requests: showRequests};
 
 function showView() {
     const [, name, parameters] = location.hash.match(/^([^?]*)(.*)/);

@@ -9,6 +9,7 @@ export const isShard = () => !byId("keys-scope").hidden;
 // Says in the views Keys, Memory and Watch which keys they have.
 export function showScope({shard_mode: mode, shard}) {
     byId("shards-card").hidden = mode === "SHARDS_OFF";
+    byId("requests-scope").hidden = mode !== "SHARDS_ON";
     for (const scope of [byId("keys-scope"), byId("memory-scope"), byId("watch-scope")]) {
         scope.hidden = mode !== "SHARDS_ON";
         scope.textContent = shard ? `Only the keys of the slots that shard ${shard} serves.` :
