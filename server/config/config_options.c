@@ -226,7 +226,7 @@ const struct kv_option kv_options[] = {
      0,
      1,
      "",
-     "let the console edit and delete strings, with the rights of its user"},
+     "let the console change keys and close connections, with the rights of its user"},
     {"redis-listen",
      KV_OPTION_LISTEN_OR_PATH,
      FIELD(listen_redis_text),
