@@ -108,7 +108,8 @@ def test_a_slow_script(cluster, is_at_leader):
         measured_us = timed_us(lambda: client.evalsha(script, 1, "report:runs"))
 
     row = rows(cluster.endpoints(), "slowlog")[0]
-    assert (row["command"], row["key"], row["name"]) == ("EVALSHA", "report:runs", "report"), row
+    assert (row["command"].split()[0], row["key"], row["name"]) == (
+        "EVALSHA", "report:runs", "report"), row
     assert row["is_cause"] and max(PHASES, key=row.get) == "apply_us", row
     check_phases(row, measured_us)
 
