@@ -8,7 +8,7 @@ set_property(TEST
     fault/stream_readers fault/topic_streams fault/turns fault/watchers integration/alerts
     integration/all_or_nothing integration/answers integration/answers_in_pieces
     integration/backup_folder integration/backup_follow integration/bad_input integration/blocked_log integration/configure
-    integration/bench_cloud
+    integration/bench_cloud integration/hot_keys integration/incidents integration/record
     integration/console integration/crash_loop integration/dynamodb_cluster integration/dynamodb_expressions
     integration/dynamodb_http integration/dynamodb_partiql integration/dynamodb_storage integration/dynamodb_users
     integration/etcd_watch integration/hard_moves integration/http_port integration/inspect integration/keeper_expiry

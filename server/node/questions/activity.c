@@ -162,8 +162,7 @@ absence_of(struct kv_node *node, const struct kv_op_question *question, uint64_t
             return "it has not answered within 1 s";
         }
     }
-    if (!kv_replica_is_connected(node->replica, id) ||
-        kv_node_peer(node, id)->machine_version == 0) {
+    if (!kv_replica_is_connected(node->replica, id)) {
         return "it is not connected";
     }
     return kv_node_peer(node, id)->machine_version < KV_SINCE_ACTIVITY

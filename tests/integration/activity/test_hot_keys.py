@@ -153,3 +153,13 @@ def test_a_long_key_is_cut(node):
         node.get(b"k" * 500 + tail)
     (row,) = hot_keys(node).keys
     assert row.key.is_cut and row.key.key == b"k" * len(row.key.key) and len(row.key.key) < 200
+
+
+def test_the_window_forgets_a_key_that_is_no_longer_used(node):
+    def names():
+        node.get(b"now")
+        return {row.key.key for row in hot_keys(node).keys}
+
+    node.get(b"then")
+    assert names() == {b"then", b"now"}
+    wait_until(lambda: names() == {b"now"}, "two halves of the window have passed")
