@@ -8,7 +8,7 @@
 #include <string.h>
 
 /* A request costs a node about as much as so many bytes, or so much work. */
-static const double REQUEST_BYTES = 1024, REQUEST_US = 2;
+static const double REQUEST_BYTES = 1024, REQUEST_US = 10;
 
 /* A row with its place in the order: first by `rank`, then by `score`, each descending. */
 struct ranked {

@@ -58,7 +58,7 @@ static bool open_stream(struct kv_node *node, struct kv_op *op)
         return false;
     }
     kv_budget_charge(KV_BUDGET_CONNECTIONS, (int64_t)size);
-    op->times.began = op->times.began ? op->times.began : kv_ticks_of(node->busy.since_ns);
+    op->times.began = 0;
     op->times.is_running = false;
     return true;
 }
@@ -476,6 +476,8 @@ static int run_piece(struct kv_node *node,
     const int status = kv_machine_range_piece(
         node->machine, range, op->stream, bytes, target ? on_piece : on_counted, target, ret_error);
 
+    kv_op_times_wait(&op->times, target && op->times.began ? KV_QUEUE_UNREAD : KV_QUEUE_BUSY);
+    op->times.began = kv_ticks_of(began_ns) - op->times.work;
     kv_op_times_add_work(&op->times, began_ns, kv_node_now_ns(node));
     return status;
 }

@@ -457,10 +457,12 @@ static const struct kvctl_command commands[] = {
      .arguments = "",
      .options = KVCTL_OPTIONS(LIST_OPTIONS, FILTER_OPTIONS, KVCTL_GROUP_BY, KVCTL_KILL),
      .summary = "list or close the connections of all protocols",
-     .details = "Prints 20 connections: first those that do not read their output, then the "
-                "busiest. --sort takes requests,\nbytes, work, memory or age. Rates are of the "
-                "last 2 s, and WORK is a part of one core. With shards, NODE is\nSHARD/NODE. "
-                "--kill prints how many it has closed; with none the exit code is 2." OF_ALL_NODES,
+     .details =
+         "Prints 20 connections: first those that do not read their output, then the "
+         "busiest by requests, bytes and\nwork together. WAITS closed sums a client's short "
+         "connections. --sort takes requests, bytes, work, memory or\nage. Rates are of about the "
+         "last 2 s, and WORK is a part of one core. With shards, NODE is\nSHARD/NODE. "
+         "--kill prints how many it has closed; with none the exit code is 2." OF_ALL_NODES,
      .example = "kvctl clients --by host",
      .run = run_clients},
     {.name = "slowlog",

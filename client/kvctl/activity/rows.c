@@ -1,6 +1,8 @@
 /* The output for programs: an object of JSON, or a line of cells, for each row. The cells have the
  * order of the members, so a new member goes to the end. */
 #include "client/kvctl/activity/activity.h"
+#include "proto/bytes.h"
+#include "proto/names/key_name.h"
 
 #include <math.h>
 
@@ -49,6 +51,23 @@ static void write_key(struct kvctl_out *out, const Kv__KeyShown *key)
     write_bytes(out, "end", key->end);
     kvctl_out_bool(out, "is_cut", key->is_cut);
     kvctl_out_bool(out, "is_hidden", key->is_hidden);
+}
+
+/* Ends a row. In JSON it adds the name that a terminal shows for an encoded key. */
+static void end_with_name(struct kvctl_out *out, const Kv__KeyShown *key)
+{
+    uint8_t buffer[512];
+
+    if (key && !key->is_hidden && !key->is_topic) {
+        const struct kv_slice name =
+            kv_key_name(kv_slice_of_proto(key->key), buffer, sizeof buffer);
+
+        kvctl_out_show(out, KVCTL_IN_JSON);
+        if (name.data == buffer) {
+            kvctl_out_key(out, "key_name", kv_bytes_of(name.data, name.size));
+        }
+    }
+    kvctl_out_end(out);
 }
 
 /* node NULL: the row is a group. */
@@ -109,7 +128,7 @@ static void write_slow(struct kvctl_out *out,
     kvctl_out_u64(out, "apply_us", slow->apply_us);
     kvctl_out_u64(out, "reply_us", slow->reply_us);
     write_word(out, "queue_reason", slow->queue_reason);
-    kvctl_out_end(out);
+    end_with_name(out, slow->key);
 }
 
 static void write_hot(struct kvctl_out *out,
@@ -126,7 +145,7 @@ static void write_hot(struct kvctl_out *out,
     write_real(out, "work_us_per_s", hot->work_us_per_s, 0);
     write_real(out, "share", kvctl_activity_share(result, hot), 4);
     write_real(out, "error_per_s", hot->error_per_s, 1);
-    kvctl_out_end(out);
+    end_with_name(out, hot->key);
 }
 
 void kvctl_activity_write(const struct kvctl *kvctl,

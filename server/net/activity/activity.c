@@ -4,6 +4,7 @@
 #include "common/format.h"
 #include "common/inline.h"
 #include "common/log.h"
+#include "common/text/text.h"
 #include "proto/activity/join.h"
 #include "proto/bytes.h"
 #include "server/net/net_internal.h"
@@ -64,7 +65,15 @@ KV_INLINE void kv_activity_note_answer(const struct kv_net_answer *answer, uint6
     unsigned bucket;
 
     request->answered_bytes += answer->size;
-    if (!answer->final || request->protocol != conn->protocol) {
+    if (!answer->final) {
+        return;
+    }
+    if (request->protocol != conn->protocol) {
+        /* The client's first write waits for this one, and does not know why. */
+        if (request->command == KV__REQUEST__COMMAND_SESSION_OPEN &&
+            took_ns >= thread->activity.slow.min_ns) {
+            kv_slow_note_answer(answer, now_ns);
+        }
         return;
     }
     bucket = kv_stats_bucket(took_ns);
@@ -116,15 +125,21 @@ const char *kv_activity_user(const struct kv_directory *directory, uint64_t iden
 
 void kv_activity_escape(struct kv_slice bytes, char *text, size_t size)
 {
+    enum { LINE_SEPARATOR = 0x2028, PARAGRAPH_SEPARATOR = 0x2029 };
     size_t n = 0, i = 0;
 
-    for (; i < bytes.size && n + sizeof "\\x00..." <= size; i++) {
-        const uint8_t c = bytes.data[i];
+    while (i < bytes.size && n + sizeof "\\x00..." <= size) {
+        const uint8_t *p = bytes.data + i;
+        const size_t length = kv_utf8_length(p, bytes.size - i);
+        const uint32_t c = length > 0 ? kv_utf8_get(p, length) : 0;
 
-        if (c >= ' ' && c <= '~' && c != '"' && c != '\\') {
-            text[n++] = (char)c;
+        if (length > 0 && !kv_utf8_control(p, length) && c != '"' && c != '\\' &&
+            c != LINE_SEPARATOR && c != PARAGRAPH_SEPARATOR) {
+            memcpy(text + n, p, length);
+            n += length;
+            i += length;
         } else {
-            kv_format(text + n, size - n, "\\x%02x", c);
+            kv_format(text + n, size - n, "\\x%02x", bytes.data[i++]);
             n += strlen("\\x00");
         }
     }

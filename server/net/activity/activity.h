@@ -8,6 +8,7 @@
 #define KV_NET_ACTIVITY_H
 
 #include "server/net/activity/clients.h"
+#include "server/net/activity/closed.h"
 #include "server/net/activity/hot.h"
 #include "server/net/activity/request_log.h"
 #include "server/net/activity/slow.h"
@@ -25,6 +26,7 @@ struct kv_activity {
     uv_mutex_t lock;
     struct kv_dlist clients;    /* under the lock; the oldest first */
     _Atomic uint64_t n_clients; /* ever */
+    struct kv_closed_row closed[KV_CLOSED_ROWS];
     struct kv_request_log logs[KV_REQUEST_LOGS];
     struct kv_slow_lines lines; /* under the lock */
     struct kv_hot hot;
@@ -60,8 +62,8 @@ void kv_activity_tick(struct kv_net_thread *thread);
 
 /* Returns the name of the user with this identity; "": none. Borrows from the directory. */
 const char *kv_activity_user(const struct kv_directory *directory, uint64_t identity);
-/* Writes users' bytes as ASCII for a quoted value of a log line. A text that is cut ends in "...".
- * Any thread. */
+/* Writes users' bytes as printable UTF-8 for a quoted value of a log line. A text that is cut ends
+ * in "...". Any thread. */
 void kv_activity_escape(struct kv_slice bytes, char *text, size_t size);
 
 /* Who has sent a request, as the filters of an Activity see it. */

@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { RATE_MS = 1500 }; /* a rate is the mean of about so long */
+enum { SILENT_MS = 2000 }; /* the rates of an idle client are then 0 */
 
 /* The words of ActiveClient.waits_for. */
 enum wait { NOTHING, UNREAD, RATE_LIMIT, MEMORY, LOGIN, BLOCKED, REPLY, EVENTS };
@@ -25,6 +25,21 @@ static const char *const wait_names[] = {
 static struct kv_activity *activity_of(const struct kv_conn *conn)
 {
     return conn->thread->server->activity;
+}
+
+struct counts {
+    uint64_t of[KV_CLIENT_RATES];
+};
+
+/* Returns the counts since the last tick. */
+static struct counts counts_of(const struct kv_conn *conn)
+{
+    const struct kv_client_record *client = &conn->client;
+
+    return (struct counts){{[KV_RATE_REQUESTS] = client->requests,
+                            [KV_RATE_RECEIVED] = client->received_bytes,
+                            [KV_RATE_SENT] = conn->sent_bytes - client->sent_bytes_at_tick,
+                            [KV_RATE_WORK] = ((uint64_t)client->work << KV_TICK_SHIFT) / 1000}};
 }
 
 /* ---------------------------------------------------------------- life */
@@ -82,12 +97,16 @@ static void log_closing(const struct kv_conn *conn)
 
 void kv_client_leave(struct kv_conn *conn)
 {
+    const struct counts counts = counts_of(conn);
     bool was_listed;
 
     kv_activity_lock(activity_of(conn));
     was_listed = kv_dlink_is_linked(&conn->client.link);
     if (was_listed) {
         kv_dlist_remove(&activity_of(conn)->clients, &conn->client.link);
+    }
+    if (was_listed && counts.of[KV_RATE_REQUESTS] > 0 && !conn->client.is_killed) {
+        kv_closed_add(activity_of(conn)->closed, conn, counts.of, uv_now(conn->thread->loop));
     }
     kv_activity_unlock(activity_of(conn));
     if (was_listed && kv_log_level() == KV_LOG_DEBUG) {
@@ -196,20 +215,17 @@ static enum wait find_wait(struct kv_conn *conn)
 static void update_rates(struct kv_conn *conn, uint64_t now_ms)
 {
     struct kv_client_record *client = &conn->client;
-    const uint64_t counts[KV_CLIENT_RATES] = {
-        [KV_RATE_REQUESTS] = client->requests,
-        [KV_RATE_RECEIVED] = client->received_bytes,
-        [KV_RATE_SENT] = conn->sent_bytes - client->sent_bytes_at_tick,
-        [KV_RATE_WORK] = ((uint64_t)client->work << KV_TICK_SHIFT) / 1000};
+    const struct counts counts = counts_of(conn);
+    const bool is_silent = now_ms - conn->read_ms > SILENT_MS && conn->n_requests == 0;
     const float ms = (float)(now_ms - client->ticked_ms);
-    const float span_ms = (float)kv_min_u64(now_ms - conn->opened_ms, RATE_MS);
+    const float span_ms = (float)kv_min_u64(now_ms - conn->opened_ms, KV_CLIENT_RATE_MS);
     const float weight = ms < span_ms ? ms / span_ms : 1;
 
     for (size_t i = 0; i < KV_CLIENT_RATES; i++) {
         const float rate =
-            SHOWN(client->rates[i]) * (1 - weight) + (float)counts[i] * 1000 / ms * weight;
+            SHOWN(client->rates[i]) * (1 - weight) + (float)counts.of[i] * 1000 / ms * weight;
 
-        SHOW(client->rates[i], rate < 0.05f ? 0 : rate);
+        SHOW(client->rates[i], rate < 0.05f || (is_silent && counts.of[i] == 0) ? 0 : rate);
     }
     client->requests = client->work = 0;
     client->received_bytes = 0;
@@ -249,12 +265,10 @@ static uint64_t ms_since(uint64_t then_ms, uint64_t now_ms)
 }
 
 /* NULL: no memory. */
-static Kv__ActiveClient *make_row(const struct kv_conn *conn,
-                                  const struct kv_client_names *names,
-                                  uint64_t now_ms,
-                                  struct kv_arena *arena)
+static Kv__ActiveClient *new_row(const struct kv_activity *activity,
+                                 const struct kv_client_names *names,
+                                 struct kv_arena *arena)
 {
-    const struct kv_client_record *record = &conn->client;
     const size_t address_size = strlen(names->address) + 1;
     struct row *row = kv_arena_alloc(arena, sizeof *row + address_size + names->name.size);
     Kv__ActiveClient *client;
@@ -264,13 +278,28 @@ static Kv__ActiveClient *make_row(const struct kv_conn *conn,
     }
     client = &row->client;
     kv__active_client__init(client);
-    client->node_id = conn->thread->server->activity->node_id;
+    client->node_id = activity->node_id;
     client->id = names->id;
     client->protocol = (char *)(uintptr_t)names->protocol;
     client->address = memcpy(row->texts, names->address, address_size);
     client->name = kv_proto_of(
         memcpy(row->texts + address_size, names->name.data, names->name.size), names->name.size);
     client->user = kv_proto_of_slice(names->user);
+    return client;
+}
+
+/* NULL: no memory. */
+static Kv__ActiveClient *make_row(const struct kv_conn *conn,
+                                  const struct kv_client_names *names,
+                                  uint64_t now_ms,
+                                  struct kv_arena *arena)
+{
+    const struct kv_client_record *record = &conn->client;
+    Kv__ActiveClient *client = new_row(activity_of(conn), names, arena);
+
+    if (!client) {
+        return NULL;
+    }
     client->waits_for = (char *)(uintptr_t)wait_names[SHOWN(record->waits_for)];
     client->connections = 1;
     client->age_ms = ms_since(conn->opened_ms, now_ms);
@@ -299,7 +328,7 @@ static int select_clients(struct kv_server *server,
         server->connections + (server->companion ? server->companion->connections : 0);
     int status = 0;
 
-    result->clients = kv_arena_alloc(arena, (n_max + 1) * sizeof *result->clients);
+    result->clients = kv_arena_alloc(arena, (n_max + KV_CLOSED_ROWS) * sizeof *result->clients);
     KV_DLIST_FOR_EACH (conn, &server->activity->clients, struct kv_conn, client.link) {
         struct kv_client_record *record = &conn->client;
         const struct kv_client_names names = {
@@ -329,6 +358,44 @@ static int select_clients(struct kv_server *server,
     return status;
 }
 
+/* Under the lock. The result has room for the rows. */
+static int add_closed(struct kv_server *server,
+                      const Kv__Activity *asked,
+                      struct kv_arena *arena,
+                      Kv__ActivityResult *result)
+{
+    const struct kv_directory *directory = kv_logins_directory(server->logins);
+    const uint64_t now_ms = uv_now(server->options.loop);
+
+    for (size_t i = 0; i < KV_CLOSED_ROWS; i++) {
+        const struct kv_closed_row *row = &server->activity->closed[i];
+        const struct kv_client_names names = {
+            .protocol = row->sender.api ? row->sender.api->name : "",
+            .address = row->sender.host,
+            .name = kv_slice_str(row->sender.name),
+            .user = kv_slice_str(kv_activity_user(directory, row->sender.identity))};
+        double rates[KV_CLIENT_RATES];
+        Kv__ActiveClient *client;
+
+        if (!kv_closed_rates(row, now_ms, rates) || !kv_activity_selects(asked, &names)) {
+            continue;
+        }
+        client = result->clients ? new_row(server->activity, &names, arena) : NULL;
+        if (!client) {
+            return KV_NO_MEMORY;
+        }
+        client->waits_for = (char *)(uintptr_t) "closed";
+        client->age_ms = ms_since(row->first_ms, now_ms);
+        client->idle_ms = ms_since(row->last_ms, now_ms);
+        client->requests_per_s = rates[KV_RATE_REQUESTS];
+        client->received_bytes_per_s = rates[KV_RATE_RECEIVED];
+        client->sent_bytes_per_s = rates[KV_RATE_SENT];
+        client->work_us_per_s = rates[KV_RATE_WORK];
+        result->clients[result->n_clients++] = client;
+    }
+    return 0;
+}
+
 int kv_clients_fill(struct kv_server *server,
                     const Kv__Activity *asked,
                     const struct kv_conn *asker,
@@ -339,6 +406,9 @@ int kv_clients_fill(struct kv_server *server,
 
     kv_activity_lock(server->activity);
     status = select_clients(server, asked, asker, arena, result);
+    if (status == 0 && !asked->kill) {
+        status = add_closed(server, asked, arena, result);
+    }
     kv_activity_unlock(server->activity);
     return status;
 }

@@ -17,6 +17,8 @@ struct kv_server;
 /* A client's id ends with so many bits of the node's, so that it differs between members. */
 enum { KV_CLIENT_NODE_BITS = 12 };
 
+enum { KV_CLIENT_RATE_MS = 1500 }; /* a rate is the mean of about so long */
+
 enum kv_client_rate {
     KV_RATE_REQUESTS,
     KV_RATE_RECEIVED,

@@ -35,7 +35,7 @@ enum {
     PREFIX_SETS = 128,
     SETS = KEY_SETS + HEAVY_SETS + PREFIX_SETS,
     PREFIX_LEVELS = 2,
-    RECENT_NAMES = 8, /* of one request, which count once */
+    COMMAND_NAMES_MAX = 1000, /* that are counted, so that the lock is held briefly */
 };
 
 /* The requests that name a key, in one half of the window. */
@@ -147,10 +147,8 @@ struct counting {
     struct kv_hot_window *window;
     float weight;
     float bytes, work_us; /* of each name */
-    bool is_heavy, is_write;
-    size_t n_needs;
-    size_t n_names;
-    struct kv_slice recent[RECENT_NAMES];
+    bool is_heavy;
+    size_t stride, n_to_skip; /* of a command with very many names, each stride-th counts */
 };
 
 static bool is_separator(uint8_t c)
@@ -180,89 +178,51 @@ add_prefixes(struct kv_sketch sketch, struct kv_slice name, const struct kv_sket
     }
 }
 
-/* A transaction names a key in its comparisons, and in both branches. */
-static bool is_repeated(struct counting *counting, struct kv_slice name)
-{
-    for (size_t i = 0; i < kv_min_size(counting->n_names, RECENT_NAMES); i++) {
-        if (kv_slice_equal(counting->recent[i], name)) {
-            return true;
-        }
-    }
-    counting->recent[counting->n_names++ % RECENT_NAMES] = name;
-    return false;
-}
-
-static int count_name(void *arg, const struct kv_need *need)
+static void count_name(void *arg, const struct kv_named_key *named)
 {
     struct counting *counting = arg;
     const float weight = counting->weight;
-    /* A script declares its keys without a right. */
-    const bool writes = need->rights == 0 ? counting->is_write : need->rights & KV_RIGHT_WRITE;
-    struct kv_sketch_sample sample;
-
-    if (!kv_need_has_name(need) || is_repeated(counting, need->name)) {
-        return ++counting->n_needs >= KV_NAMED_KEYS_MAX;
-    }
-    sample = (struct kv_sketch_sample){
-        .counts = {.reads = writes ? 0 : weight,
-                   .writes = writes ? weight : 0,
+    const struct kv_sketch_sample sample = {
+        .counts = {.reads = named->is_written ? 0 : weight,
+                   .writes = named->is_written ? weight : 0,
                    .bytes = counting->bytes * weight,
                    .work_us = counting->work_us * weight,
                    .variance = weight * (weight - 1)},
-        .score = counting->is_heavy ? 1 + counting->bytes / 1024 + counting->work_us : weight,
-        .is_topic = need->kind == KV_NEED_TOPIC || need->kind == KV_NEED_TOPICS};
-    if (need->kind == KV_NEED_KEY || need->kind == KV_NEED_TOPIC) {
-        kv_sketch_add(keys_of(counting->window, counting->is_heavy), need->name, &sample);
-    } else if (need->name.size == 0 || (need->name.size == 1 && need->name.data[0] == 0)) {
-        /* A range of all keys. */
-        kv_sketch_add(prefixes_of(counting->window), kv_slice_of(NULL, 0), &sample);
-    }
-    add_prefixes(prefixes_of(counting->window), need->name, &sample);
-    return ++counting->n_needs >= KV_NAMED_KEYS_MAX;
-}
+        .score = weight * (counting->is_heavy ? 1 + counting->bytes / 1024 + counting->work_us : 1),
+        .is_topic = named->is_topic};
 
-static int count_need(void *arg, const struct kv_need *need)
-{
-    *(size_t *)arg += kv_need_has_name(need);
-    return *(size_t *)arg >= KV_NAMED_KEYS_MAX;
-}
-
-/* A key that a transaction only compares is a guard, such as the definition of a table. */
-static void count_names(struct counting *counting, const Kv__Request *request)
-{
-    const size_t n = request->command_case == KV__REQUEST__COMMAND_TXN ? request->txn->n_then : 0;
-
-    for (size_t i = 0; i < n && counting->n_needs < KV_NAMED_KEYS_MAX; i++) {
-        (void)kv_command_needs(request->txn->then[i], count_name, counting);
+    if (counting->n_to_skip-- > 0) {
+        return;
     }
-    if (counting->n_names == 0) {
-        (void)kv_command_needs(request, count_name, counting);
+    counting->n_to_skip = counting->stride - 1;
+    if (!named->is_prefix && !named->is_range) {
+        kv_sketch_add(keys_of(counting->window, counting->is_heavy), named->key, &sample);
+    } else if (named->key.size == 0) {
+        kv_sketch_add(prefixes_of(counting->window), named->key, &sample);
     }
+    add_prefixes(prefixes_of(counting->window), named->key, &sample);
 }
 
 /* The keys of a command share its bytes and its work. */
 static void count_command(struct counting counting, const Kv__Request *request)
 {
-    size_t n_names = 0;
+    struct kv_hot_window *window = counting.window;
+    const size_t n = kv_work_is_small(request, 0) ? 1 : kv_named_keys_walk(request, NULL, NULL);
 
-    if (kv_work_is_small(request, 0)) {
-        n_names = 1;
-    } else if (request->command_case == KV__REQUEST__COMMAND_TXN && request->txn->n_compares > 0) {
-        n_names = kv_max_size(request->txn->n_then, 1);
-    } else {
-        (void)kv_command_needs(request, count_need, &n_names);
-    }
-    if (n_names == 0) {
+    if (n == 0) {
         return;
     }
-    counting.bytes /= (float)n_names;
-    counting.work_us /= (float)n_names;
-    count_names(&counting, request);
-    counting.window->now.requests += (double)counting.weight;
-    counting.window->now.samples++;
-    counting.window->now.has_gaps |= counting.weight > 1;
-    counting.window->period_requests += (uint64_t)counting.weight * (1 + n_names / REQUEST_NAMES);
-    counting.window->period_samples++;
+    counting.stride = (n + COMMAND_NAMES_MAX - 1) / COMMAND_NAMES_MAX;
+    window->now.requests += (double)counting.weight;
+    window->now.has_gaps |= counting.weight > 1;
+    window->period_requests +=
+        (uint64_t)counting.weight * (1 + n / counting.stride / REQUEST_NAMES);
+    window->period_samples++;
+    counting.n_to_skip = window->now.samples++ % counting.stride;
+    counting.weight *= (float)counting.stride;
+    counting.bytes /= (float)n;
+    counting.work_us /= (float)n;
+    (void)kv_named_keys_walk(request, count_name, &counting);
 }
 
 static void count_request(struct kv_hot_window *window,
@@ -280,8 +240,7 @@ static void count_request(struct kv_hot_window *window,
         .weight = (float)weight,
         .bytes = (float)(request->op.bytes.size + request->answered_bytes) / (float)n,
         .work_us = (float)((uint64_t)request->op.times.work << KV_TICK_SHIFT) / 1000 / (float)n,
-        .is_heavy = is_heavy && !is_group,
-        .is_write = request->op.cls == KV_COMMAND_WRITE};
+        .is_heavy = is_heavy && !is_group};
 
     for (size_t i = 0; i < n; i++) {
         count_command(counting, is_group ? asked->txn->then[i] : asked);
@@ -362,7 +321,8 @@ static bool add_row(struct listing *listing, const struct kv_sketch_name *name)
 {
     const double reads = (double)(name->now.reads + name->before.reads);
     const double writes = (double)(name->now.writes + name->before.writes);
-    const double error = 2 * sqrt((double)(name->now.variance + name->before.variance));
+    const double error = 2 * sqrt((double)(name->now.variance + name->before.variance)) +
+                         (double)(name->now.missed + name->before.missed);
     struct {
         Kv__HotKey hot;
         Kv__KeyShown key;

@@ -2,8 +2,126 @@
 
 #include "common/math/min_max.h"
 #include "proto/bytes.h"
+#include "proto/keyspace.h"
+#include "proto/needs.h"
 
 #include <string.h>
+
+/* ---------------------------------------------------------------- the walk */
+
+struct walk {
+    void (*fn)(void *arg, const struct kv_named_key *named);
+    void *arg;
+    size_t n;
+};
+
+static void visit(struct walk *walk, const struct kv_named_key *named)
+{
+    walk->n++;
+    if (walk->fn) {
+        walk->fn(walk->arg, named);
+    }
+}
+
+/* etcd's clients send a prefix as the range up to the next one. */
+static bool ends_prefix(struct kv_slice start, struct kv_slice end)
+{
+    return start.size > 0 && start.size == end.size &&
+           memcmp(start.data, end.data, start.size - 1) == 0 &&
+           start.data[start.size - 1] + 1 == end.data[end.size - 1];
+}
+
+/* Database 0 of Redis has two ranges (kv_database_ranges), which show as the empty prefix. */
+static void visit_range(struct walk *walk, const Kv__KeyRange *range, struct kv_named_key named)
+{
+    const struct kv_slice end = kv_slice_of_proto(range->end);
+    const bool is_from_first =
+        named.key.size == 0 || kv_slice_equal(named.key, kv_slice_of("\0", 1));
+
+    if (walk->n > 0 && kv_keyspace_is_empty_key(named.key)) {
+        return;
+    }
+    if (is_from_first &&
+        (end.size == 0 ||
+         kv_slice_equal(end, kv_slice_of(KV_DATABASE_PREFIX, KV_RESERVED_BYTES)))) {
+        named.key.size = 0;
+        named.is_prefix = true;
+    } else if (range->special == KV__KEY_RANGE__SPECIAL__PREFIX || ends_prefix(named.key, end)) {
+        named.is_prefix = true;
+    } else {
+        named.is_range = true;
+        named.end = end;
+    }
+    visit(walk, &named);
+}
+
+static int visit_need(void *arg, const struct kv_need *need)
+{
+    const struct kv_named_key named = {.key = need->name,
+                                       .is_prefix = need->kind == KV_NEED_TOPICS,
+                                       .is_topic = need->kind == KV_NEED_TOPIC ||
+                                                   need->kind == KV_NEED_TOPICS,
+                                       .is_written = need->rights & KV_RIGHT_WRITE};
+
+    if (need->kind == KV_NEED_KEYS) {
+        visit_range(arg, need->range, named);
+    } else if (need->kind == KV_NEED_KEY || named.is_topic) {
+        visit(arg, &named);
+    }
+    return 0;
+}
+
+/* A script declares its keys without their database, and without a right. */
+static void walk_script(struct walk *walk, const Kv__Request *request)
+{
+    const Kv__Script *script = request->script;
+    const bool may_write =
+        request->command_case == KV__REQUEST__COMMAND_SCRIPT && !script->read_only;
+    uint8_t whole[KV_DATABASE_BYTES + 2 * KV_SHOWN_KEY_BYTES] = KV_DATABASE_PREFIX;
+
+    whole[KV_DATABASE_BYTES - 1] = (uint8_t)script->database;
+    for (size_t i = 0; i < script->n_keys; i++) {
+        struct kv_slice key = kv_slice_of_proto(script->keys[i]);
+
+        if (script->database != 0) {
+            const size_t size = kv_min_size(key.size, sizeof whole - KV_DATABASE_BYTES);
+
+            memcpy(whole + KV_DATABASE_BYTES, size > 0 ? key.data : whole, size);
+            key = kv_slice_of(whole, KV_DATABASE_BYTES + size);
+        }
+        visit(walk, &(struct kv_named_key){.key = key, .is_written = may_write});
+    }
+}
+
+/* Validation has bounded the depth of transactions. */
+static void walk_request(struct walk *walk, const Kv__Request *request)
+{
+    const Kv__Request__CommandCase command = request->command_case;
+    const size_t n_before = walk->n;
+
+    if (command == KV__REQUEST__COMMAND_SCRIPT || command == KV__REQUEST__COMMAND_SCRIPT_READ) {
+        walk_script(walk, request);
+        return;
+    }
+    for (size_t i = 0; command == KV__REQUEST__COMMAND_TXN && i < request->txn->n_then; i++) {
+        walk_request(walk, request->txn->then[i]);
+    }
+    if (walk->n == n_before) {
+        (void)kv_command_needs(request, visit_need, walk);
+    }
+}
+
+size_t kv_named_keys_walk(const Kv__Request *request,
+                          void (*fn)(void *arg, const struct kv_named_key *named),
+                          void *arg)
+{
+    struct walk walk = {.fn = fn, .arg = arg};
+
+    walk_request(&walk, request);
+    return walk.n;
+}
+
+/* ---------------------------------------------------------------- the first name */
 
 static uint8_t copy_name(uint8_t *to, struct kv_slice name, bool *is_cut)
 {
@@ -16,61 +134,25 @@ static uint8_t copy_name(uint8_t *to, struct kv_slice name, bool *is_cut)
     return (uint8_t)size;
 }
 
-/* etcd's clients send a prefix as the range up to the next one. */
-static bool ends_prefix(struct kv_slice start, struct kv_slice end)
+static void take_first(void *arg, const struct kv_named_key *named)
 {
-    return start.size > 0 && start.size == end.size &&
-           memcmp(start.data, end.data, start.size - 1) == 0 &&
-           start.data[start.size - 1] + 1 == end.data[end.size - 1];
-}
+    struct kv_named_keys *keys = arg;
 
-static void take_first(struct kv_named_keys *keys, const struct kv_need *need)
-{
-    const Kv__KeyRange *range = need->kind == KV_NEED_KEYS ? need->range : NULL;
-    const struct kv_slice end = range ? kv_slice_of_proto(range->end) : kv_slice_of(NULL, 0);
-
-    keys->is_topic = need->kind == KV_NEED_TOPIC || need->kind == KV_NEED_TOPICS;
-    keys->is_prefix =
-        need->kind == KV_NEED_TOPICS ||
-        (range && (range->special == KV__KEY_RANGE__SPECIAL__PREFIX ||
-                   range->special == KV__KEY_RANGE__SPECIAL__ALL || ends_prefix(need->name, end)));
-    keys->is_range = range && !keys->is_prefix;
+    if (keys->n++ > 0) {
+        return;
+    }
+    keys->is_topic = named->is_topic;
+    keys->is_prefix = named->is_prefix;
+    keys->is_range = named->is_range;
     keys->is_cut = false;
-    keys->key_size = copy_name(keys->key, need->name, &keys->is_cut);
-    keys->end_size = keys->is_range ? copy_name(keys->end, end, &keys->is_cut) : 0;
-}
-
-struct search {
-    struct kv_named_keys *keys;
-    size_t n_compares;    /* that come first */
-    struct kv_slice last; /* a transaction often names one key several times in a row */
-    size_t n_needs;
-};
-
-static int note_need(void *arg, const struct kv_need *need)
-{
-    struct search *search = arg;
-
-    if (!kv_need_has_name(need)) {
-        return 0;
-    }
-    if (search->n_needs == 0 || search->n_needs == search->n_compares) {
-        take_first(search->keys, need);
-    }
-    search->keys->n += search->n_needs == 0 || !kv_slice_equal(search->last, need->name);
-    search->last = need->name;
-    return ++search->n_needs == KV_NAMED_KEYS_MAX;
+    keys->key_size = copy_name(keys->key, named->key, &keys->is_cut);
+    keys->end_size = copy_name(keys->end, named->end, &keys->is_cut);
 }
 
 void kv_named_keys_find(const Kv__Request *request, struct kv_named_keys *ret_keys)
 {
-    struct search search = {.keys = ret_keys};
-
-    if (request->command_case == KV__REQUEST__COMMAND_TXN) {
-        search.n_compares = request->txn->n_compares;
-    }
     ret_keys->n = ret_keys->key_size = 0;
-    (void)kv_command_needs(request, note_need, &search);
+    (void)kv_named_keys_walk(request, take_first, ret_keys);
 }
 
 Kv__KeyShown kv_named_keys_show(const struct kv_named_keys *keys)

@@ -19,7 +19,9 @@ place_of(struct kv_sketch_set *set, uint64_t hash, struct kv_slice name, bool is
     }
     set->hashes[lowest] = hash;
     taken = &set->names[lowest];
-    taken->now = taken->before = (struct kv_sketch_counts){};
+    taken->now = (struct kv_sketch_counts){.missed = taken->now.missed + taken->now.reads +
+                                                     taken->now.writes};
+    taken->before = (struct kv_sketch_counts){};
     taken->is_topic = is_topic;
     taken->is_cut = name.size > KV_SHOWN_KEY_BYTES;
     taken->size = (uint8_t)kv_min_size(name.size, KV_SHOWN_KEY_BYTES);

@@ -15,6 +15,7 @@ enum { KV_SKETCH_WAYS = 4 };
 struct kv_sketch_counts {
     float reads, writes, bytes, work_us;
     float variance; /* of reads + writes */
+    float missed;   /* the most that they may lack, from before the name got its place */
 };
 
 struct kv_sketch_name {

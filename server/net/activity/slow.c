@@ -172,8 +172,8 @@ static void record(const struct kv_trace *trace,
     if (slow.queue_us > 0) {
         slow.queue_reason = (char *)(uintptr_t)kv_queue_reason_name(trace->phases.reason);
     }
-    if (error) {
-        slow.error = (char *)(uintptr_t)error;
+    if (error || trace->error) {
+        slow.error = (char *)(uintptr_t)(error ? error : trace->error);
     }
     slow.protocol = (char *)(uintptr_t)conn->api->name;
     slow.command = (char *)(uintptr_t)command;
@@ -242,7 +242,7 @@ record_answer(const struct kv_net_answer *answer, enum kv_request_log_kind kind,
     }
     name_script(request->op.request, command);
     kv_trace_add(&trace, answer, now_ns);
-    record(&trace, request->conn, kind, command, error_of(answer->code));
+    record(&trace, request->conn, kind, command, NULL);
 }
 
 KV_APART void kv_slow_note_answer(const struct kv_net_answer *answer, uint64_t now_ns)
@@ -320,7 +320,20 @@ void kv_trace_add(struct kv_trace *trace, const struct kv_net_answer *answer, ui
         kv_named_keys_find(request->op.request, &trace->keys);
     }
     trace->identity = request->op.request->identity;
+    trace->error = error_of(answer->code);
     trace->n_parts++;
+}
+
+void kv_trace_add_unread(struct kv_trace *trace, uint64_t now_ns)
+{
+    const uint64_t ns = now_ns - kv_min_u64(trace->counted_ns, now_ns);
+
+    trace->counted_ns += ns;
+    trace->phases.ns[KV_PHASE_QUEUE] += ns;
+    if (ns > trace->longest_queue_ns) {
+        trace->longest_queue_ns = ns;
+        trace->phases.reason = KV_QUEUE_UNREAD;
+    }
 }
 
 void kv_trace_end(struct kv_trace *trace,

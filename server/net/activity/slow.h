@@ -24,6 +24,7 @@ struct kv_trace {
     uint64_t named_ns;         /* the time of the part that has given the keys */
     uint64_t request_bytes, reply_bytes;
     uint64_t identity;
+    const char *error; /* of the last part; static, or NULL */
     uint32_t n_parts;
     struct kv_named_keys keys;
 };
@@ -50,6 +51,8 @@ void kv_slow_note_answer(const struct kv_net_answer *answer, uint64_t now_ns);
 
 /* Adds a part, by its final answer. The trace began as zeros and counted_ns. */
 void kv_trace_add(struct kv_trace *trace, const struct kv_net_answer *answer, uint64_t now_ns);
+/* Counts the time since the last part as a wait for the client. */
+void kv_trace_add_unread(struct kv_trace *trace, uint64_t now_ns);
 /* Records the request if it was slow. error: the name of its failure, or NULL. */
 void kv_trace_end(struct kv_trace *trace,
                   struct kv_conn *conn,

@@ -448,6 +448,9 @@ static void update_rooms(struct kv_rpc *rpc)
 
 static void finish_event(struct kv_rpc *rpc)
 {
+    if (rpc->wants_room && rpc->is_traced && rpc->call.commands == 0) {
+        kv_trace_add_unread(rpc->trace, rpc->calls->conn->thread->now_ns);
+    }
     if (rpc->wants_room && !is_unread(rpc)) {
         rpc->wants_room = false;
         kv_call_room(&rpc->call);

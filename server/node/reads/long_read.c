@@ -413,8 +413,9 @@ static void submit(struct kv_node *node, struct kv_node_long_read *read)
     struct kv_op_times *times = &read->op->times;
 
     read->sliced_ns = kv_node_now_ns(node);
-    if (!read->has_sent) {
-        times->began = kv_ticks_of(read->sliced_ns) - times->work;
+    times->began = kv_ticks_of(read->sliced_ns) - times->work;
+    if (read->has_sent) {
+        kv_op_times_wait(times, KV_QUEUE_UNREAD);
     }
     node->n_long_reads++;
     if (read->op->listener) {

@@ -10,6 +10,7 @@
  *   work                  apply    runs; measured only if it is not small (work.h)
  *   the rest              reply
  *
+ * An op that runs in pieces moves `began` forward, so the time between two pieces counts as queue.
  * A follower stamps a forwarded write by the phases that the leader sends with its reply. */
 #ifndef KV_NODE_WORK_TIMES_H
 #define KV_NODE_WORK_TIMES_H

@@ -163,3 +163,23 @@ def test_the_window_forgets_a_key_that_is_no_longer_used(node):
     node.get(b"then")
     assert names() == {b"then", b"now"}
     wait_until(lambda: names() == {b"now"}, "two halves of the window have passed")
+
+
+def test_guards_and_databases(node):
+    """A conditional write of DynamoDB compares the table, reads the item, and writes it."""
+    table = node.connect(Dynamo).create()
+    table.call("UpdateItem", Key=item(p="counted"), UpdateExpression="ADD n :n",
+               ExpressionAttributeValues={":n": {"N": "1"}})
+    with node.redis() as client:
+        ask(client, [("SELECT", 3), ("EVAL", "return 1", 1, "declared")])
+    rows = hot_keys(node, order=kv.Activity.BY_WRITES).keys
+    assert any(b"counted" in row.key.key and row.writes_per_s > 0 for row in rows)
+    assert any(row.key.key == b"\xff\xffkvd\0d\3declared" for row in rows)
+
+
+def test_all_keys_of_a_large_command_count(node):
+    with node.redis() as client:
+        client.call("MGET", *(f"{prefix}:{i}" for prefix in "ab" for i in range(20000)))
+    result = hot_keys(node)
+    assert {row.key.key: round(row.reads_per_s / result.requests_per_s)
+            for row in result.prefixes} == {b"a:": 20000, b"b:": 20000}

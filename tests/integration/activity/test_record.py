@@ -236,3 +236,33 @@ def test_lines_name_the_request_and_with_log_keys_its_key(tmp_path, variant_opti
         turn = wait_until(pause_a_script, "the pause falls into a slice of the script")[0]
         request = re.search(r' slow_request .* request="EVAL" .*', node.log.read_text())[0]
     assert all(r'key="k\x22\x0a"' in line and HOST in line for line in (turn, request))
+
+
+def test_the_load_of_short_connections_is_summed(cluster):
+    node = cluster.nodes[1]
+
+    def connect_often():
+        for _ in range(50):
+            with node.redis() as client:
+                ask(client, [("CLIENT", "SETNAME", "brief"), ("GET", "brief/k")])
+        return [row for row in clients(node, name=b"brief") if row.waits_for == "closed"]
+
+    (row,) = wait_until(connect_often, "its connections have a row")
+    assert (row.address, row.protocol, row.id) == (HOST, "redis", 0) and row.requests_per_s > 10
+
+
+def test_the_wait_for_a_client_is_no_work(cluster):
+    node = cluster.leader()
+    with node.redis() as client:
+        client.call("CLIENT", "SETNAME", "late")
+        ask(client, [("RPUSH", "late/list", *[b"x" * 10000] * 100)] * 20)
+        client.send(encode("LRANGE", "late/list", 0, -1) * 2)
+        wait_until(lambda: clients(node, name=b"late")[0].waits_for == "unread", "it is late")
+        assert len(client.read()) == len(client.read()) > 20_000_000
+        with recording_all(node):
+            client.call("KEYS", "*late")
+    rows = slow(node, name=b"late", order=A.BY_TIME)
+    assert (rows[0].command, rows[0].queue_reason) == ("LRANGE", "unread")
+    assert rows[0].queue_us > rows[0].reply_us
+    (keys,) = (row for row in rows if row.command == "KEYS")
+    assert (keys.key.key, keys.key.is_prefix, keys.keys) == (b"", True, 1)

@@ -95,6 +95,8 @@ static void test_texts_are_escaped_and_cut(void **)
 
     kv_activity_escape(kv_slice_of("a\"\0", 3), text, sizeof text);
     assert_string_equal(text, "a\\x22\\x00");
+    kv_activity_escape(kv_slice_str("é\xff"), text, sizeof text);
+    assert_string_equal(text, "é\\xff");
     kv_activity_escape(kv_slice_str("\n\n\n\n\n"), text, sizeof text);
     assert_string_equal(text, "\\x0a\\x0a\\x0a...");
 }
