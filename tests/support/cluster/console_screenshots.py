@@ -86,7 +86,7 @@ def photograph(browser, url):
     browser.wait_for("#prefixes", "jobs/")
     browser.look(1100, browser.run("return document.documentElement.offsetHeight + 4"), scale=1.5)
     save(browser, "cluster")
-    browser.look(1100, 746, "dark")
+    browser.look(1100, 776, "dark")
     browser.open(url + "#keys?key=config/checkout")
     browser.wait_for("#detail", "Versions")
     browser.wait_for("#tree", "stock:")

@@ -167,7 +167,7 @@ async function slowRequestsOf(choice, {slow_requests: requests, selected, nodes}
     const thresholds = new Set(nodes.filter(node => !node.error).map(node => Number(node.slower_than_us)));
     const rows = requests.map(request => row(
         cell("", element("strong", "", cutText(messageOf(request.command), NAME_CHARACTERS_MAX)), " ", keyOf(request.key),
-            element("div", "facts", request.error && element("small", request.error === "NOT_FOUND" ? "" : "bad", request.error), ...[
+            element("div", "facts", request.error && element("small", "bad", request.error), ...[
                 request.keys > 1 && plural(request.keys, "key"),
                 `${sizeText(request.request_bytes)} in, ${sizeText(request.reply_bytes)} out`,
                 `${durationText(request.age_ms)} ago`,
