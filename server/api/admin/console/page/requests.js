@@ -88,7 +88,7 @@ function clientRow(choice, client, mayEdit) {
         cell("number wide", perSecond(client.work_us_per_s, timeText)),
         cell("number wide", sizeText(client.memory_bytes)),
         cell(`wide waits ${waitsFor === "unread" ? "bad" : ""}`, waitsFor === "unread" ? `unread, ${sizeText(client.unread_bytes)}` : waitsFor || "–"),
-        ...mayEdit && !choice.group ? [cell("tools", button("Close", close))] : []);
+        ...mayEdit && !choice.group ? [cell("tools", ...waitsFor === "closed" ? [] : [button("Close", close)])] : []);
 }
 
 function pagerOf(choice, {clients, selected}) {
