@@ -279,7 +279,7 @@
 #define KV_AUDIT_RING_BYTES (4 * KV_MIB) /* of lines that wait for the disk; more are lost */
 #define KV_AUDIT_KEY_BYTES 64u           /* of a key in such a line */
 #define KV_AUDIT_TEXT_BYTES_MAX 1920u /* of its fields: a range and a reason, all bytes escaped */
-#define KV_AUDIT_LINE_BYTES_MAX 3600u /* with time and counts, as JSON; a pipe takes 4096 at once */
+#define KV_AUDIT_LINE_BYTES_MAX 3600u /* as JSON, with time and counts; a pipe takes 4096 whole */
 #define KV_AUDIT_ROWS_MAX 100u        /* different refusals that get their own line in a second */
 #define KV_AUDIT_NAMES_MAX 256u       /* lines for the keys of one request */
 #define KV_AUDIT_CLOSE_MS 2000u       /* a node that stops waits so long for the file */
