@@ -357,6 +357,10 @@ void kv_node_begin_command(struct kv_node *node,
                            const Kv__Request *request,
                            size_t size);
 void kv_node_end_command(struct kv_node *node);
+/* Stamps the entries that the replica's status shows as stored or committed. */
+void kv_node_stamp_entries(struct kv_node *node);
+/* Ends the work of an op with is_running. */
+void kv_node_end_work(struct kv_node *node, struct kv_op *op);
 /* Notes that a command has just run for so long, for the line of a slow turn. op may be NULL. */
 void kv_node_name_command(struct kv_node *node,
                           const Kv__Request *request,

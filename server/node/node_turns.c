@@ -93,6 +93,33 @@ void kv_node_name_command(struct kv_node *node,
     }
 }
 
+KV_INLINE void kv_node_stamp_entries(struct kv_node *node)
+{
+    const struct kv_replica_status *status = &node->replica_status;
+    const uint32_t now = kv_ticks_of(node->busy.since_ns);
+
+    for (size_t i = 0; i < node->n_proposals; i++) {
+        struct kv_proposal *proposal =
+            &node->proposals[(node->proposals_first + i) % KV_PROPOSALS_MAX];
+
+        if (proposal->times.stored == 0 && proposal->index <= status->stored_index) {
+            proposal->times.stored = now;
+        }
+        if (proposal->times.committed == 0 && proposal->index <= status->commit_index) {
+            proposal->times.committed = now;
+        }
+    }
+}
+
+KV_APART void kv_node_end_work(struct kv_node *node, struct kv_op *op)
+{
+    const uint64_t now_ns = kv_node_now_ns(node);
+
+    op->times.is_running = false;
+    op->times.work = kv_ticks_of(now_ns) - op->times.began;
+    kv_node_name_command(node, op->request, op, now_ns - node->busy.since_ns);
+}
+
 void kv_node_begin_turn(struct kv_node *node)
 {
     node->busy = (struct kv_busy){.cause = "other", .since_ns = kv_node_now_ns(node)};

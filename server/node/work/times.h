@@ -78,10 +78,6 @@ kv_op_phases(const struct kv_op_times *times, uint64_t arrived_ns, uint64_t now_
 /* Returns a static word, such as "backlog". Takes any number. */
 const char *kv_queue_reason_name(unsigned reason);
 
-/* --- on the core --- */
-struct kv_node;
-struct kv_op;
-
 /* Notes why the op waits after its commit. */
 static inline void kv_op_times_wait(struct kv_op_times *times, enum kv_queue_reason reason)
 {
@@ -91,9 +87,5 @@ static inline void kv_op_times_wait(struct kv_op_times *times, enum kv_queue_rea
 
 /* Notes that the op has run since then, in one of several pieces. */
 void kv_op_times_add_work(struct kv_op_times *times, uint64_t since_ns, uint64_t now_ns);
-/* Stamps the entries that the replica's status shows as stored or committed. */
-void kv_node_stamp_entries(struct kv_node *node);
-/* Ends the work of an op with is_running. */
-void kv_node_end_work(struct kv_node *node, struct kv_op *op);
 
 #endif
