@@ -183,8 +183,8 @@ enum kv_resp_loading kv_resp_judge_loading(struct resp_conn *resp,
 /* --- resp_large_writes.c --- */
 /* Within MULTI: tells whether the command stays unread until a tick, as an EXEC without a claim. */
 bool kv_resp_exec_waits(struct resp_conn *resp, const struct kv_redis_words *words);
-/* On any thread: notes whether a reply with TOO_LARGE is for the default reply-limit. */
-void kv_resp_note_reply_limit(struct kv_redis_call *call, const Kv__Reply *reply);
+/* On any thread: notes whether a reply with TOO_LARGE may be for the default reply-limit. */
+void kv_resp_note_reply_limit(struct kv_redis_call *call, const Kv__Reply *reply, bool is_retry);
 /* Tells whether that command may be sent again, with a higher limit. */
 bool kv_resp_may_repeat(const struct resp_conn *resp, const struct kv_pipeline_command *command);
 /* Tells whether its repetition waits for a claim. */

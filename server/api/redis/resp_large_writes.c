@@ -84,11 +84,15 @@ bool kv_resp_exec_waits(struct resp_conn *resp, const struct kv_redis_words *wor
 
 /* ---------------------------------------------------------------- a long reply */
 
-void kv_resp_note_reply_limit(struct kv_redis_call *call, const Kv__Reply *reply)
+/* A session keeps the code of a refusal for a retry, but not its limit. */
+void kv_resp_note_reply_limit(struct kv_redis_call *call, const Kv__Reply *reply, bool is_retry)
 {
-    if (call->long_reply == KV_REDIS_LONG_REPLY_NONE && reply->hint &&
-        strcmp(reply->hint->limit, "reply-limit") == 0 &&
-        reply->hint->limit_value == kv_settings_find("reply-limit")->default_value) {
+    const bool may_be_default =
+        reply->hint ? strcmp(reply->hint->limit, "reply-limit") == 0 &&
+                          reply->hint->limit_value == kv_settings_find("reply-limit")->default_value
+                    : is_retry;
+
+    if (call->long_reply == KV_REDIS_LONG_REPLY_NONE && may_be_default) {
         call->long_reply = KV_REDIS_LONG_REPLY_WANTED;
     }
 }

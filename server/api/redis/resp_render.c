@@ -15,13 +15,14 @@ static int pack(const Kv__Reply *reply, struct kv_buf *to)
     return 0;
 }
 
-static KV_APART void note_limits(struct kv_redis_call *call, bool is_write, const Kv__Reply *reply)
+static KV_APART void
+note_limits(struct kv_redis_call *call, const struct kv_op *op, const Kv__Reply *reply)
 {
-    if (!is_write) {
+    if (op->cls != KV_COMMAND_WRITE) {
         call->meets_limit = kv_resp_withholds(call->request, reply);
     } else if (reply->code == KV__CODE__TOO_LARGE) {
         call->meets_limit = true;
-        kv_resp_note_reply_limit(call, reply);
+        kv_resp_note_reply_limit(call, reply, op->is_sent_again);
     } else {
         call->meets_limit = reply->result_case == KV__REPLY__RESULT_SCRIPT && reply->hint;
     }
@@ -44,7 +45,7 @@ int kv_resp_render(const struct kv_net_request *request,
     if (reply->code != KV__CODE__OK || reply->hint ||
         call->long_reply != KV_REDIS_LONG_REPLY_NONE ||
         (request->op.cls != KV_COMMAND_WRITE && reply->result_case != KV__REPLY__RESULT_GET)) {
-        note_limits(call, request->op.cls == KV_COMMAND_WRITE, reply);
+        note_limits(call, &request->op, reply);
     }
     out.protocol = call->protocol;
     kv_redis_render(call, reply, &out);

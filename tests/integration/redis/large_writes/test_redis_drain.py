@@ -1,12 +1,13 @@
 """A MULTI that reads a collection and deletes it returns all elements, or changes nothing."""
 
+import signal
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 
 import pytest
 
 from ended import SANITIZE
-from kvcluster import WITH_REDIS, Cluster
+from kvcluster import WITH_REDIS, Cluster, suspend, wait_until
 from resp import ask, encode, say
 
 pytestmark = pytest.mark.cluster(options=[WITH_REDIS])
@@ -144,3 +145,30 @@ def test_small_nodes_drain_several_lists_at_once(tmp_path):
         with ThreadPoolExecutor(len(names)) as pool:
             answers = pool.map(lambda client: [client.read() for _ in range(4)][-1], clients)
             assert [answer.count(element) or answer for answer in answers] == [17_000] * len(names)
+
+
+def test_a_drain_outlasts_the_leader_that_has_logged_it(tmp_path):
+    """The next leader answers from the session, which keeps the refusal without its limit."""
+    def count(node, name):
+        return node.metrics()[name]
+
+    element = b"v" * 1000
+    with Cluster(tmp_path, options=[WITH_REDIS]) as cluster:
+        leader, followers = cluster.leader(), cluster.followers()
+        with followers[0].redis() as client:
+            assert ask(client, [("RPUSH", "l", *[element] * 1000)] * 17)[-1] == b":17000\r\n"
+            forwarded, logged = count(followers[0], "kvd_commands_forwarded_total"), count(leader, "kvd_commands_proposed_total")
+            suspend(leader.process)
+            client.send(encode("MULTI") + encode("LRANGE", "l", 0, -1) + encode("DEL", "l")
+                        + encode("EXEC"))
+            wait_until(lambda: count(followers[0], "kvd_commands_forwarded_total") > forwarded, "it is forwarded")
+            for node in followers:
+                suspend(node.process)
+            leader.signal(signal.SIGCONT)
+            wait_until(lambda: count(leader, "kvd_commands_proposed_total") > logged
+                       or not count(leader, "kvd_leader"), "the leader has sent its entry")
+            leader.kill()
+            for node in followers:
+                node.signal(signal.SIGCONT)
+            answer = [client.read() for _ in range(4)][-1]
+    assert answer.count(element) == 17_000, answer[:200]
