@@ -89,7 +89,7 @@ def test_a_crash_loop_ends_with_this_build(tmp_path, delete, n_nodes):
         if not nodes[0].group:
             pytest.skip("no memory cgroup can be made")
         assert cluster.leader().put(b"zero").code == kv.OK
-        packed_keys.load(cluster, KEYS, by_redis=delete is flush)
+        packed_keys.load(cluster, KEYS, by_redis=delete is flush, is_released=True)
         with delete(cluster.leader()):
             wait_until_killed(nodes)
         for node in nodes:

@@ -27,13 +27,24 @@ def batches(n):
                for i in range(first, min(n, first + PER_COMMAND))]
 
 
-def load(cluster, n, by_redis=True):
+def load_released(node, n):
+    """A release is built without optimization, so on a busy host a write can miss its 5 s."""
+    with node.redis() as client:
+        for batch in batches(n):
+            words = [word for pair in batch for word in pair]
+            wait_until(lambda: client.call("MSET", *words) == b"+OK\r\n", "a write is done", 120)
+
+
+def load(cluster, n, by_redis=True, is_released=False):
     """Writes n keys with random values, and waits until each node has packed them."""
     leader = cluster.leader()
-    if by_redis:
+    if by_redis and is_released:
+        load_released(leader, n)
+    elif by_redis:
         packed = b"".join(encode("MSET", *(word for pair in batch for word in pair))
                           for batch in batches(n))
-        assert datasets.send((HOST, leader.ports["redis"]), packed) == []
+        errors = datasets.send((HOST, leader.ports["redis"]), packed)
+        assert errors == [], set(errors)
     else:
         with contextlib.closing(leader.client()) as client:
             for batch in batches(n):
