@@ -150,7 +150,7 @@ static void put_phases(FILE *file, const Kv__SlowRequest *slow)
             longest = us[i] > us[longest] ? i : longest;
         }
         percent = 100 * (double)us[longest] / (double)slow->total_us;
-        if (percent < PHASE_PERCENT_MIN) {
+        if (percent < (double)PHASE_PERCENT_MIN) {
             break;
         }
         fprintf(file, "%s%s", n > 0 ? ", " : "", names[longest]);

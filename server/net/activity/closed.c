@@ -14,7 +14,7 @@ static float left_of(const struct kv_closed_row *row, uint64_t now_ms)
 {
     const float ms = (float)(now_ms - kv_min_u64(row->last_ms, now_ms));
 
-    return expf(-ms / KV_CLIENT_RATE_MS);
+    return expf(-ms / (float)KV_CLIENT_RATE_MS);
 }
 
 /* The result has zeros after its texts, so its bytes can be compared. */
@@ -79,7 +79,7 @@ bool kv_closed_rates(const struct kv_closed_row *row,
     const float left = left_of(row, now_ms);
 
     for (size_t i = 0; i < KV_CLIENT_RATES; i++) {
-        ret_rates[i] = (double)(row->sums[i] * left) * 1000 / KV_CLIENT_RATE_MS;
+        ret_rates[i] = (double)(row->sums[i] * left) * 1000 / (double)KV_CLIENT_RATE_MS;
     }
-    return row->connections * left >= CONNECTIONS_MIN;
+    return row->connections * left >= (float)CONNECTIONS_MIN;
 }

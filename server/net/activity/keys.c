@@ -127,7 +127,7 @@ static uint8_t copy_name(uint8_t *to, struct kv_slice name, bool *is_cut)
 {
     const size_t size = kv_min_size(name.size, KV_SHOWN_KEY_BYTES);
 
-    if (size > 0) {
+    if (name.data) {
         memcpy(to, name.data, size);
     }
     *is_cut |= size < name.size;

@@ -168,6 +168,18 @@ static bool commits_slowly(const struct kv_node *node)
            node->busy.since_ns / 1000000 >= oldest->proposed_ms + SLOW_COMMIT_MS;
 }
 
+/* Of the gate's reasons the later ones are rarer, and cause the earlier ones. */
+static enum kv_queue_reason queue_reason_of(const struct kv_node *node)
+{
+    const unsigned bits = node->flow.counted;
+
+    if (node->replica_status.leader_id == 0) {
+        return KV_QUEUE_NO_LEADER;
+    }
+    return bits != 0 ? (enum kv_queue_reason)(KV_QUEUE_FLOW + 31 - __builtin_clz(bits))
+                     : KV_QUEUE_BUSY;
+}
+
 void kv_flow_turn(struct kv_node *node)
 {
     struct kv_flow *flow = &node->flow;
@@ -188,8 +200,5 @@ void kv_flow_turn(struct kv_node *node)
                     (unsigned)kv_budget_calls_for(KV_SLOW_CLIENTS) << KV_FLOW_CLIENTS |
                     (unsigned)(node->lists[KV_OP_HELD].first != NULL) << KV_FLOW_MOVE;
     flow->reasons = 0;
-    /* Later reasons are the rarer ones, and cause the earlier ones. */
-    flow->queue_reason = node->replica_status.leader_id == 0 ? KV_QUEUE_NO_LEADER
-                         : flow->counted != 0 ? KV_QUEUE_FLOW + 31 - __builtin_clz(flow->counted)
-                                              : KV_QUEUE_BUSY;
+    flow->queue_reason = queue_reason_of(node);
 }

@@ -387,7 +387,7 @@ static void slice_done(struct kv_job *job)
     if (kv_fiber_is_paused(read->fiber)) {
         const bool is_full = !read->is_abandoned && read->pieces.state == KV_PIECES_FULL;
 
-        if (!read->is_abandoned &&
+        if (!read->is_abandoned && read->op &&
             (read->has_sent || (is_full && next_step(read, strain_of(node)) != END))) {
             park(node, read);
             return;
@@ -602,7 +602,7 @@ void kv_node_read_long(struct kv_node *node, struct kv_op *op)
     op->skips_turn = !op->render && op->bytes.size > KV_MIB;
     op->times.began = 0;
     op->times.is_running = false;
-    kv_op_times_wait(&op->times, KV_QUEUE_FLOW + KV_FLOW_LONG_WORK);
+    kv_op_times_wait(&op->times, (enum kv_queue_reason)(KV_QUEUE_FLOW + (int)KV_FLOW_LONG_WORK));
     kv_node_move(node, op, KV_OP_LONG_READ);
 }
 

@@ -149,24 +149,24 @@ def test_small_nodes_drain_several_lists_at_once(tmp_path):
 
 def test_a_drain_outlasts_the_leader_that_has_logged_it(tmp_path):
     """The next leader answers from the session, which keeps the refusal without its limit."""
-    def count(node, name):
-        return node.metrics()[name]
+    def count(node, what):
+        return node.metrics()[f"kvd_commands_{what}_total"]
 
     element = b"v" * 1000
     with Cluster(tmp_path, options=[WITH_REDIS]) as cluster:
         leader, followers = cluster.leader(), cluster.followers()
         with followers[0].redis() as client:
             assert ask(client, [("RPUSH", "l", *[element] * 1000)] * 17)[-1] == b":17000\r\n"
-            forwarded, logged = count(followers[0], "kvd_commands_forwarded_total"), count(leader, "kvd_commands_proposed_total")
+            forwarded, logged = count(followers[0], "forwarded"), count(leader, "proposed")
             suspend(leader.process)
             client.send(encode("MULTI") + encode("LRANGE", "l", 0, -1) + encode("DEL", "l")
                         + encode("EXEC"))
-            wait_until(lambda: count(followers[0], "kvd_commands_forwarded_total") > forwarded, "it is forwarded")
+            wait_until(lambda: count(followers[0], "forwarded") > forwarded, "it is forwarded")
             for node in followers:
                 suspend(node.process)
             leader.signal(signal.SIGCONT)
-            wait_until(lambda: count(leader, "kvd_commands_proposed_total") > logged
-                       or not count(leader, "kvd_leader"), "the leader has sent its entry")
+            wait_until(lambda: count(leader, "proposed") > logged
+                       or not leader.metrics()["kvd_leader"], "the leader has sent its entry")
             leader.kill()
             for node in followers:
                 node.signal(signal.SIGCONT)
