@@ -19,7 +19,9 @@ def connect(server, **login):
 
 
 def log_of(server):
-    return (server.folder / "log").read_bytes().decode()
+    """ASan writes a line of its own at the first fiber."""
+    text = (server.folder / "log").read_bytes().decode()
+    return re.sub(r"(?m)^==\d+==WARNING: ASan doesn't fully support makecontext.*\n", "", text)
 
 
 def stop(server):
