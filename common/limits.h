@@ -258,6 +258,13 @@
 #define KV_GRANTS_MAX 256u /* of a user or a role: all of a user are merged in about 2 ms */
 #define KV_USER_NAME_BYTES_MAX 128u /* also of a role; the CN of a certificate has at most 64 */
 #define KV_PASSWORD_BYTES_MAX 1024u
+#define KV_USER_PASSWORDS_MAX 2u
+#define KV_USER_ACCESS_KEYS_MAX 2u /* stored ones */
+/* The sizes of Amazon's keys, which some tools check. A stored secret may have another. */
+#define KV_ACCESS_KEY_ID_BYTES 20u
+#define KV_ACCESS_KEY_SECRET_BYTES 40u
+#define KV_ACCESS_KEY_SECRET_BYTES_MIN 32u
+#define KV_ACCESS_KEY_SECRET_BYTES_MAX 64u
 #define KV_VERIFIER_BYTES_MAX 159u /* argon2id in PHC form takes 97 */
 #define KV_TOKEN_SECRET_BYTES 32u
 #define KV_REDIS_RULES_BYTES_MAX 8192u   /* names every command of the Redis port */

@@ -13,6 +13,7 @@ enum effect {
     WRITE,
     WRITE_IF_STORED,
     WRITE_IF_WAITS,
+    WRITE_OR_DRY,
     READ_OR_STREAM,
     TXN,
     SUBSCRIPTION,
@@ -125,6 +126,8 @@ static KV_APART enum kv_command_class classify(const Kv__Request *request)
         return is_stored(request) ? KV_COMMAND_WRITE : KV_COMMAND_READ;
     case WRITE_IF_WAITS:
         return kv_command_waits(request) ? KV_COMMAND_WRITE : KV_COMMAND_READ;
+    case WRITE_OR_DRY:
+        return request->user_set->dry_run ? KV_COMMAND_READ : KV_COMMAND_WRITE;
     case READ_OR_STREAM:
         return request->range->stream ? KV_COMMAND_STREAM : KV_COMMAND_READ;
     case TXN:

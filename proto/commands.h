@@ -27,6 +27,7 @@ enum kv_command_flags {
  * WRITE            goes through the log
  * WRITE_IF_STORED  a write when the field `store` is set, else a read
  * WRITE_IF_WAITS   changes no key; goes through the log when it waits, else a read
+ * WRITE_OR_DRY     a read when the field `dry_run` is set, else a write
  * READ_OR_STREAM   a read, whose answer comes in pieces when the field `stream` is set
  * TXN              a write when an operation is one, else a read
  * SUBSCRIPTION     a stream that goes on until the client ends it
@@ -218,7 +219,7 @@ enum kv_command_flags {
     X(login, LOGIN, NODE, KV_REPEATABLE, NOTHING)                                    \
     X(who_am_i, WHO_AM_I, READ, 0, LOGIN)                                            \
     X(auth_set, AUTH_SET, WRITE, 0, ROOT)                                            \
-    X(user_set, USER_SET, WRITE, 0, OWN)                                             \
+    X(user_set, USER_SET, WRITE_OR_DRY, 0, OWN)                                      \
     X(user_delete, USER_DELETE, WRITE, 0, ROOT)                                      \
     X(user_list, USER_LIST, READ, 0, ROOT)                                           \
     X(role_set, ROLE_SET, WRITE, 0, ROOT)                                            \

@@ -35,6 +35,8 @@ enum kv_since {
     KV_SINCE_KEPT_MESSAGES = 13,
     /* Protected keys and leases have a reserve above the data limit. */
     KV_SINCE_PROTECTED_RESERVE = 13,
+    /* A user has two passwords and stored access keys. A UserSet has a result. */
+    KV_SINCE_ROTATION = 13,
     /* Of a peer, not of the machine: it answers an Activity, and reads ForwardReply.times. */
     KV_SINCE_ACTIVITY = 13,
 };

@@ -5,15 +5,13 @@
 #define KV_NET_ACCESS_KEY_H
 
 #include "common/bytes.h"
+#include "common/limits.h"
 
 struct kv_directory;
 
 #define KV_ACCESS_KEY_METHOD "access_key" /* in the audit log */
 #define KV_ACCESS_KEY_UNKNOWN_TEXT \
     "the access key is unknown or has ended: kvctl user access-key prints the current one"
-
-/* The sizes of Amazon's keys, which some tools check. */
-enum { KV_ACCESS_KEY_ID_BYTES = 20, KV_ACCESS_KEY_SECRET_BYTES = 40 };
 
 /* These write upper-case letters and digits, and a terminator. KV_UNAUTHENTICATED: the directory
  * has no secret. KV_NO_MEMORY. */
