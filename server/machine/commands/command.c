@@ -19,6 +19,7 @@ static int validate_for_node(const Kv__Request *request,
 #define FOR_WRITE BOTH
 #define FOR_WRITE_IF_STORED BOTH
 #define FOR_WRITE_IF_WAITS BOTH
+#define FOR_WRITE_OR_DRY BOTH
 #define FOR_READ_OR_STREAM BOTH
 #define FOR_TXN BOTH
 #define FOR_SUBSCRIPTION(name) kv_validate_##name, NULL

@@ -33,6 +33,7 @@ enum {
     WRITE = 2,
     WRITE_IF_STORED = READ | WRITE,
     WRITE_IF_WAITS = READ | WRITE,
+    WRITE_OR_DRY = WRITE,
     READ_OR_STREAM = READ,
     TXN = 0, /* transaction() */
     SUBSCRIPTION = 0,
