@@ -1,4 +1,4 @@
-/* Inside kvctl: the options. Each has an id here, and a row in options.c. */
+/* Inside kvctl: the options. Each has an id here, and a row in a file of options/. */
 #ifndef KV_KVCTL_OPTIONS_H
 #define KV_KVCTL_OPTIONS_H
 
@@ -151,6 +151,10 @@ enum kvctl_option_id {
     KVCTL_MOST_WORK,
     KVCTL_WORK_PER_S,
     KVCTL_RESET,
+    KVCTL_ADD,
+    KVCTL_REMOVE,
+    KVCTL_PRUNE,
+    KVCTL_PRINT,
     /* stream keys, sorting, scripts, bitmaps and geospatial indexes */
     KVCTL_MAXLEN,
     KVCTL_MIN_ID,

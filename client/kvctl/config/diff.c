@@ -34,7 +34,7 @@ int kvctl_diff_make(struct kv_arena *arena,
         i += order <= 0;
         k += order >= 0;
         if (order < 0) {
-            change = (struct kvctl_change){.kind = KVCTL_REMOVE, .from = a};
+            change = (struct kvctl_change){.kind = KVCTL_DELETE, .from = a};
         } else if (order > 0) {
             change = (struct kvctl_change){.kind = KVCTL_CREATE, .to = b};
         }
@@ -210,7 +210,7 @@ static void print_all(FILE *file, char sign, const struct kvctl_entry *entry)
 
 static void print_change(FILE *file, const struct kvctl_change *change, bool by_name)
 {
-    static const char signs[] = {[KVCTL_CREATE] = '+', [KVCTL_CHANGE] = '~', [KVCTL_REMOVE] = '-'};
+    static const char signs[] = {[KVCTL_CREATE] = '+', [KVCTL_CHANGE] = '~', [KVCTL_DELETE] = '-'};
     const struct kvctl_entry *entry = change->to ? change->to : change->from;
 
     fprintf(file, "%c ", signs[change->kind]);
@@ -265,7 +265,7 @@ static void print_side(struct kvctl_out *out, const char *name, const struct kvc
 void kvctl_diff_print_json(const struct kvctl_diff *diff, struct kvctl_out *out)
 {
     static const char *const names[] = {
-        [KVCTL_CREATE] = "create", [KVCTL_CHANGE] = "change", [KVCTL_REMOVE] = "delete"};
+        [KVCTL_CREATE] = "create", [KVCTL_CHANGE] = "change", [KVCTL_DELETE] = "delete"};
 
     kvctl_out_begin_list(out, "changes");
     for (size_t i = 0; i < diff->n_changes; i++) {

@@ -5,11 +5,11 @@
 #include "client/kvctl/cli/cli.h"
 #include "client/kvctl/config/fetch.h"
 
-enum kvctl_change_kind { KVCTL_CREATE, KVCTL_CHANGE, KVCTL_REMOVE, KVCTL_N_CHANGE_KINDS };
+enum kvctl_change_kind { KVCTL_CREATE, KVCTL_CHANGE, KVCTL_DELETE, KVCTL_N_CHANGE_KINDS };
 struct kvctl_change {
     enum kvctl_change_kind kind;
     const struct kvctl_entry *from;  /* NULL: KVCTL_CREATE */
-    const struct kvctl_entry *to;    /* NULL: KVCTL_REMOVE */
+    const struct kvctl_entry *to;    /* NULL: KVCTL_DELETE */
     bool slice;                      /* of a list: `to` is what is pushed, whatever `from` holds */
     size_t trim;                     /* and then so many are taken off at the left */
     const struct kvctl_entry *whole; /* of a stream: `to` has a slice of its elements; NULL: all */

@@ -15,7 +15,7 @@ static void say_json(const struct kvctl_plan *plan, int64_t revision, bool appli
     }
     kvctl_out_u64(&out, "created", diff->n[KVCTL_CREATE]);
     kvctl_out_u64(&out, "changed", diff->n[KVCTL_CHANGE]);
-    kvctl_out_u64(&out, "deleted", diff->n[KVCTL_REMOVE]);
+    kvctl_out_u64(&out, "deleted", diff->n[KVCTL_DELETE]);
     kvctl_out_bool(&out, "applied", applied);
     kvctl_out_i64(&out, "revision", applied ? revision : plan->revision);
     if (pieces > 1) {
@@ -37,7 +37,7 @@ static void say(const struct kvctl_plan *plan, int64_t revision, bool applied, s
             "%zu created, %zu changed, %zu deleted",
             diff->n[KVCTL_CREATE],
             diff->n[KVCTL_CHANGE],
-            diff->n[KVCTL_REMOVE]);
+            diff->n[KVCTL_DELETE]);
     if (applied && revision == 0) {
         fprintf(out, ", in %zu transactions\n", pieces);
     } else if (applied && pieces > 1) {

@@ -396,7 +396,7 @@ static void test_diff(void **state)
     assert_int_equal(kvctl_diff_make(&arena, &from, &to, true, &diff, &error), 0);
     assert_int_equal(diff.n[KVCTL_CREATE], 1);
     assert_int_equal(diff.n[KVCTL_CHANGE], 3);
-    assert_int_equal(diff.n[KVCTL_REMOVE], 2);
+    assert_int_equal(diff.n[KVCTL_DELETE], 2);
     file = open_memstream(&text, &size);
     kvctl_diff_print(&diff, file, false);
     fclose(file);
@@ -409,7 +409,7 @@ static void test_diff(void **state)
                         "- g: s\n");
     free(text);
     assert_int_equal(kvctl_diff_make(&arena, &from, &to, false, &diff, &error), 0);
-    assert_int_equal(diff.n[KVCTL_REMOVE], 0);
+    assert_int_equal(diff.n[KVCTL_DELETE], 0);
     assert_int_equal(kvctl_diff_make(&arena, &to, &to, true, &diff, &error), 0);
     assert_int_equal(diff.n_changes, 0);
 }
