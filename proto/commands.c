@@ -256,11 +256,46 @@ void kv_command_wait_not(Kv__Request *request)
     }
 }
 
+size_t kv_user_set_passwords(const Kv__UserSet *set, Kv__Password ret[KV_SET_PASSWORDS_MAX])
+{
+    size_t n = 0;
+
+    kv__password__init(&ret[0]);
+    if (set->secret_case == KV__USER_SET__SECRET_VERIFIER) {
+        ret[n].secret_case = KV__PASSWORD__SECRET_VERIFIER;
+        ret[n++].verifier = set->verifier;
+    } else if (set->secret_case == KV__USER_SET__SECRET_PASSWORD) {
+        ret[n].secret_case = KV__PASSWORD__SECRET_PLAIN;
+        ret[n++].plain = set->password;
+    } else if (set->secret_case == KV__USER_SET__SECRET_PASSWORD_SHA256) {
+        ret[n].secret_case = KV__PASSWORD__SECRET_SHA256;
+        ret[n++].sha256 = set->password_sha256;
+    }
+    for (size_t i = 0; i < set->n_remove_passwords && i < KV_USER_PASSWORDS_MAX; i++) {
+        ret[n++] = *set->remove_passwords[i];
+    }
+    for (size_t i = 0; i < set->n_add_passwords && i < KV_USER_PASSWORDS_MAX; i++) {
+        ret[n++] = *set->add_passwords[i];
+    }
+    return n;
+}
+
+static KV_APART bool names_password(const Kv__UserSet *set)
+{
+    Kv__Password passwords[KV_SET_PASSWORDS_MAX];
+
+    for (size_t i = kv_user_set_passwords(set, passwords); i > 0; i--) {
+        if (kv_password_needs_hash(&passwords[i - 1])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool kv_command_has_password(const Kv__Request *request)
 {
     return request->command_case == KV__REQUEST__COMMAND_USER_SET &&
-           (request->user_set->secret_case == KV__USER_SET__SECRET_PASSWORD ||
-            request->user_set->secret_case == KV__USER_SET__SECRET_PASSWORD_SHA256);
+           names_password(request->user_set);
 }
 
 static bool may_grow(const Kv__Request *request)

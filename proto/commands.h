@@ -6,6 +6,7 @@
 #ifndef KV_PROTO_COMMANDS_H
 #define KV_PROTO_COMMANDS_H
 
+#include "common/limits.h"
 #include "proto/kv.pb-c.h"
 
 #include <stdbool.h>
@@ -288,6 +289,17 @@ uint64_t *kv_command_block_ms(const Kv__Request *request);
 void kv_command_wait_not(Kv__Request *request);
 /* Does the request hold a password that is not hashed yet? No log entry does. */
 bool kv_command_has_password(const Kv__Request *request);
+static inline bool kv_password_needs_hash(const Kv__Password *password)
+{
+    return password->secret_case == KV__PASSWORD__SECRET_PLAIN ||
+           password->secret_case == KV__PASSWORD__SECRET_SHA256;
+}
+/* Lists the passwords of `secret`, remove_passwords and add_passwords, in this order, as far as a
+ * valid request has them. They borrow from the request. Returns their number. */
+enum { KV_SET_PASSWORDS_MAX = 1 + 2 * KV_USER_PASSWORDS_MAX };
+size_t kv_user_set_passwords(const Kv__UserSet *set, Kv__Password ret[KV_SET_PASSWORDS_MAX]);
+/* The message of NOT_FOUND for remove_passwords. */
+#define KV_NO_SUCH_PASSWORD_TEXT "the password to remove is none of the user's"
 /* Is it a count that a node makes in pieces when the work limit refuses it? A total is one only if
  * it equals the count. */
 bool kv_command_counts_in_pieces(const Kv__Request *request);

@@ -406,6 +406,10 @@ static bool sets_password_only(const Kv__UserSet *set)
     password.name = set->name;
     password.if_present = set->if_present;
     password.secret_case = set->secret_case;
+    password.remove_passwords = set->remove_passwords;
+    password.n_remove_passwords = set->n_remove_passwords;
+    password.add_passwords = set->add_passwords;
+    password.n_add_passwords = set->n_add_passwords;
     switch (set->secret_case) {
     case KV__USER_SET__SECRET_VERIFIER:
         password.verifier = set->verifier;
@@ -415,7 +419,9 @@ static bool sets_password_only(const Kv__UserSet *set)
         password.password = set->password;
         break;
     default:
-        return false;
+        if (set->secret_case || set->n_remove_passwords + set->n_add_passwords == 0) {
+            return false;
+        }
     }
     return kv__user_set__get_packed_size(&password) == kv__user_set__get_packed_size(set);
 }

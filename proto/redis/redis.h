@@ -283,9 +283,8 @@ struct kv_redis_call {
     uint8_t long_reply;    /* enum kv_redis_long_reply */
     bool is_denied;        /* with NOAUTH or NOPERM, by this front */
     uint8_t misrouted;     /* Kv__Code, if this front has answered MOVED or SPREAD */
-    bool is_secret;  /* its words may have a password: they are shown nowhere, and are cleansed */
-    bool logs_out;   /* the connection becomes the user `default` */
-    bool only_tries; /* its Login checks a password, and the connection stays as it is */
+    bool is_secret; /* its words may have a password: they are shown nowhere, and are cleansed */
+    bool logs_out;  /* the connection becomes the user `default` */
     bool has_asked_for_place; /* of its cursor; it may be partial when that dialog has ended */
     uint8_t n_losses;         /* of the walk that it continues */
     uint64_t user_id;

@@ -31,6 +31,7 @@ bool kv_machine_reader_can(const Kv__Request *request)
     case KV__REQUEST__COMMAND_LEASE_LIST:
     case KV__REQUEST__COMMAND_TOPIC_LIST:
     case KV__REQUEST__COMMAND_WHO_AM_I:
+    case KV__REQUEST__COMMAND_USER_SET:
     case KV__REQUEST__COMMAND_USER_LIST:
     case KV__REQUEST__COMMAND_ROLE_LIST:
     case KV__REQUEST__COMMAND_QUOTA_LIST:

@@ -166,7 +166,9 @@ static void add_user(const struct kv_redis_call *call, struct text *text, const 
     for (size_t i = 0; i < n_flags; i++) {
         add_word(text, flags[i]);
     }
-    add(text, user->has_password ? " #" HIDDEN_PASSWORD : "");
+    for (size_t i = 0; i < user->n_passwords; i++) {
+        add_word(text, "#" HIDDEN_PASSWORD);
+    }
     add_grants(text, user, false);
     add_grants(text, user, true);
     add_word(text, rules_of(user));
@@ -206,8 +208,8 @@ static void write_user(struct kv_redis_call *call, const Kv__User *user)
         kv_redis_write_string(out, flags[i]);
     }
     kv_redis_write_string(out, "passwords");
-    kv_redis_write_array(out, user->has_password != 0);
-    if (user->has_password) {
+    kv_redis_write_array(out, user->n_passwords);
+    for (size_t i = 0; i < user->n_passwords; i++) {
         kv_redis_write_string(out, HIDDEN_PASSWORD);
     }
     kv_redis_write_string(out, "commands");

@@ -1,7 +1,8 @@
 /* ACL SETUSER is a dialog. It reads the user, because modifiers such as "-get" and ">password"
- * depend on what is there. It tries a password that is said to be the user's. Then it sends all
- * changes as one UserSet, so a wrong modifier changes nothing. */
+ * depend on what is there. Then it sends all changes as one UserSet, so a wrong modifier changes
+ * nothing. */
 #include "proto/bytes.h"
+#include "proto/commands.h"
 #include "proto/redis/access.h"
 
 #include <stdio.h>
@@ -11,13 +12,19 @@ enum { SHA256_BYTES = 32, FIRST_MODIFIER = 3 };
 
 #define SYNTAX "Syntax error"
 #define NO_SUCH_PASSWORD "The password you are trying to remove from the user does not exist"
-#define SECOND_PASSWORD                                                                          \
-    "A user of kvd has one password. Put 'resetpass' before the new one, which ends the user's " \
-    "logins"
+#define THIRD_PASSWORD "A user of kvd has at most two passwords. Remove the old one first"
 /* Answered already. */
 #define NO_MEMORY ""
 
-/* The user as the modifiers so far leave it. Passwords are numbers of words; 0: none. */
+/* The passwords to add, or to remove. */
+struct passwords {
+    size_t n;
+    uint32_t words[KV_USER_PASSWORDS_MAX]; /* their numbers */
+    uint8_t sha256[KV_USER_PASSWORDS_MAX][SHA256_BYTES];
+    Kv__Password messages[KV_USER_PASSWORDS_MAX], *list[KV_USER_PASSWORDS_MAX];
+};
+
+/* The user as the modifiers so far leave it. */
 struct draft {
     struct kv_redis_call *call;
     Kv__UserSet set;
@@ -28,11 +35,10 @@ struct draft {
     bool has_all[2]; /* keys, topics: with both rights */
     bool was_open;   /* `default`, enabled and without a password */
     bool was_enabled;
-    bool keeps_password; /* the stored one */
     bool is_nopass;
-    uint32_t added;   /* a new password */
-    uint32_t claimed; /* must be the stored password */
-    uint8_t sha256[SHA256_BYTES];
+    size_t n_stored; /* passwords that the user has */
+    size_t n_kept;   /* of those */
+    struct passwords added, removed;
     char rules[KV_REDIS_RULES_BYTES_MAX + 1];
 };
 
@@ -72,13 +78,29 @@ static bool is_hash(struct kv_slice word)
     return word.data[0] == '#' || word.data[0] == '!';
 }
 
+/* Returns the place of the modifier's password; passwords->n: it is not among them. */
+static size_t
+find_password(const struct draft *draft, const struct passwords *passwords, struct kv_slice word)
+{
+    size_t i = 0;
+
+    for (; i < passwords->n; i++) {
+        const struct kv_slice other = draft->call->words[passwords->words[i]];
+
+        if (is_hash(word) == is_hash(other) &&
+            kv_slice_equal(kv_slice_after(word, 1), kv_slice_after(other, 1))) {
+            break;
+        }
+    }
+    return i;
+}
+
 /* >password, <password, #sha256, !sha256 */
 static const char *change_password(struct draft *draft, uint32_t i)
 {
     const struct kv_slice word = draft->call->words[i];
-    const struct kv_slice added = draft->call->words[draft->added];
-    const bool is_added = draft->added && is_hash(word) == is_hash(added) &&
-                          kv_slice_equal(kv_slice_after(word, 1), kv_slice_after(added, 1));
+    struct passwords *added = &draft->added, *removed = &draft->removed;
+    const size_t at = find_password(draft, added, word);
     uint8_t sha256[SHA256_BYTES];
 
     if (is_hash(word) && !read_sha256(kv_slice_after(word, 1), sha256)) {
@@ -89,15 +111,16 @@ static const char *change_password(struct draft *draft, uint32_t i)
         return "The password is empty or too long";
     }
     if (word.data[0] == '>' || word.data[0] == '#') {
-        if (draft->added && !is_added) {
-            return SECOND_PASSWORD;
+        if (at == KV_USER_PASSWORDS_MAX) {
+            return THIRD_PASSWORD;
         }
-        draft->added = i;
-    } else if (is_added) {
-        draft->added = 0;
-    } else if (draft->keeps_password) {
-        draft->keeps_password = false;
-        draft->claimed = i;
+        added->words[at] = i;
+        added->n += at == added->n;
+    } else if (at < added->n) {
+        added->words[at] = added->words[--added->n];
+    } else if (draft->n_kept > 0 && find_password(draft, removed, word) == removed->n) {
+        removed->words[removed->n++] = i;
+        draft->n_kept--;
     } else {
         return NO_SUCH_PASSWORD;
     }
@@ -107,28 +130,49 @@ static const char *change_password(struct draft *draft, uint32_t i)
 
 static void reset_password(struct draft *draft)
 {
-    draft->keeps_password = draft->is_nopass = draft->was_open = false;
-    draft->added = 0;
+    draft->is_nopass = draft->was_open = false;
+    draft->n_kept = draft->added.n = 0;
 }
 
-/* A password that is added to the stored one must be the same. */
-static void set_secret(struct draft *draft)
+static Kv__Password **list_passwords(const struct draft *draft, struct passwords *passwords)
 {
-    const struct kv_slice word = draft->call->words[draft->added];
+    for (size_t i = 0; i < passwords->n; i++) {
+        const struct kv_slice word = draft->call->words[passwords->words[i]];
+        Kv__Password *password = passwords->list[i] = &passwords->messages[i];
+
+        kv__password__init(password);
+        if (is_hash(word)) {
+            (void)read_sha256(kv_slice_after(word, 1), passwords->sha256[i]);
+            password->secret_case = KV__PASSWORD__SECRET_SHA256;
+            password->sha256 = (ProtobufCBinaryData){SHA256_BYTES, passwords->sha256[i]};
+        } else {
+            password->secret_case = KV__PASSWORD__SECRET_PLAIN;
+            password->plain = kv_proto_of_slice(kv_slice_after(word, 1));
+        }
+    }
+    return passwords->list;
+}
+
+/* The store keeps the logins of a password that goes and comes again. */
+static void set_passwords(struct draft *draft)
+{
     Kv__UserSet *set = &draft->set;
 
-    if (draft->keeps_password) {
-        draft->claimed = draft->added;
-    } else if (!draft->added) {
+    set->remove_passwords = list_passwords(draft, &draft->removed);
+    set->n_remove_passwords = draft->removed.n;
+    set->add_passwords = list_passwords(draft, &draft->added);
+    set->n_add_passwords = draft->added.n;
+    if (draft->n_kept == 0 && draft->added.n == 1 && draft->removed.n == 0) {
+        /* One password is `secret`, as for the other ports and their audit lines. */
+        const Kv__Password *only = set->add_passwords[--set->n_add_passwords];
+
+        set->secret_case = only->secret_case == KV__PASSWORD__SECRET_PLAIN
+                               ? KV__USER_SET__SECRET_PASSWORD
+                               : KV__USER_SET__SECRET_PASSWORD_SHA256;
+        set->password = only->plain;
+    } else if (draft->n_kept == 0 && draft->n_stored > draft->removed.n) {
         set->secret_case = KV__USER_SET__SECRET_NO_PASSWORD;
         set->no_password = true;
-    } else if (is_hash(word)) {
-        (void)read_sha256(kv_slice_after(word, 1), draft->sha256);
-        set->secret_case = KV__USER_SET__SECRET_PASSWORD_SHA256;
-        set->password_sha256 = (ProtobufCBinaryData){SHA256_BYTES, draft->sha256};
-    } else {
-        set->secret_case = KV__USER_SET__SECRET_PASSWORD;
-        set->password = kv_proto_of_slice(kv_slice_after(word, 1));
     }
 }
 
@@ -137,7 +181,7 @@ static bool opens_by_mistake(const struct draft *draft)
 {
     const bool is_enabled = draft->set.set_enabled_case ? draft->set.enabled : draft->was_enabled;
 
-    return is_default(draft) && is_enabled && !draft->keeps_password && !draft->added &&
+    return is_default(draft) && is_enabled && draft->n_kept + draft->added.n == 0 &&
            !draft->is_nopass && !draft->was_open;
 }
 
@@ -421,8 +465,12 @@ static void answer(struct kv_redis_call *call, const Kv__Reply *reply)
 
 static void after_set(struct kv_redis_call *call, const Kv__Reply *reply)
 {
+    const struct draft *draft = call->memo;
+
     if (reply->code == KV__CODE__OK) {
         kv_redis_await_users(call, answer);
+    } else if (strcmp(reply->message, KV_NO_SUCH_PASSWORD_TEXT) == 0) {
+        refuse(call, draft->removed.words[0], NO_SUCH_PASSWORD);
     } else if (reply->code == KV__CODE__NOT_FOUND || reply->code == KV__CODE__EXISTS) {
         kv_redis_write_error(call->out, "ERR %s", reply->message);
     } else {
@@ -441,47 +489,12 @@ static void ask_set(struct kv_redis_call *call)
     }
 }
 
-static void after_try(struct kv_redis_call *call, const Kv__Reply *reply)
-{
-    const struct draft *draft = call->memo;
-
-    if (reply->code == KV__CODE__OK) {
-        ask_set(call);
-    } else if (reply->code == KV__CODE__UNAUTHENTICATED) {
-        refuse(call, draft->claimed, draft->keeps_password ? SECOND_PASSWORD : NO_SUCH_PASSWORD);
-    } else {
-        kv_redis_write_failure(call, reply, call->out);
-    }
-}
-
-/* Only a login can tell whether a password is the stored one. */
-static void try_password(struct kv_redis_call *call)
-{
-    const struct draft *draft = call->memo;
-    const struct kv_slice word = call->words[draft->claimed];
-    Kv__Login *login;
-
-    if (is_hash(word) || !draft->was_enabled) {
-        refuse(call,
-               draft->claimed,
-               "The user has a password, which kvd can compare only with a plain password of an "
-               "enabled user. Use 'resetpass'");
-        return;
-    }
-    login = kv_redis_ask_step(call, KV__REQUEST__COMMAND_LOGIN, &kv__login__descriptor, after_try);
-    if (login) {
-        call->only_tries = true;
-        login->user = draft->set.name;
-        login->password = kv_proto_of_slice(kv_slice_after(word, 1));
-    }
-}
-
 static void begin_with(struct draft *draft, const Kv__User *user)
 {
     draft->set.if_present = true;
     draft->was_enabled = user->enabled;
     draft->was_open = user->enabled && !user->has_password;
-    draft->keeps_password = user->has_password;
+    draft->n_kept = draft->n_stored = user->n_passwords;
     snprintf(draft->rules, sizeof draft->rules, "%s", user->redis_rules);
     for (size_t i = 0; i < user->n_grants; i++) {
         const Kv__Grant *has = user->grants[i];
@@ -494,7 +507,6 @@ static void begin_with(struct draft *draft, const Kv__User *user)
 static void after_read(struct kv_redis_call *call, const Kv__Reply *reply)
 {
     struct draft *draft = call->memo;
-    bool had_password;
 
     if (reply->code == KV__CODE__OK) {
         begin_with(draft, reply->user_list->users[0]);
@@ -505,7 +517,6 @@ static void after_read(struct kv_redis_call *call, const Kv__Reply *reply)
         kv_redis_write_failure(call, reply, call->out);
         return;
     }
-    had_password = draft->keeps_password;
     for (uint32_t i = FIRST_MODIFIER; i < call->n_words; i++) {
         const char *fault = apply(draft, i);
 
@@ -520,10 +531,8 @@ static void after_read(struct kv_redis_call *call, const Kv__Reply *reply)
                              "'nopass' to mean that, or 'off', or a password");
         return;
     }
-    if (had_password || draft->added) {
-        set_secret(draft);
-    }
-    (draft->claimed ? try_password : ask_set)(call);
+    set_passwords(draft);
+    ask_set(call);
 }
 
 void kv_redis_translate_acl_setuser(struct kv_redis_call *call)

@@ -334,7 +334,7 @@ static int check_scope(const struct kv_dynamo_signature *signature, struct kv_er
 /* Computes key->bytes: a chain of HMACs from the secret, with one for each part of the scope. */
 static int derive(const struct kv_directory *directory, struct kv_dynamo_signing_key *key)
 {
-    char text[sizeof "AWS4" + KV_ACCESS_KEY_SECRET_BYTES] = "AWS4";
+    char text[sizeof "AWS4" + KV_ACCESS_KEY_SECRET_BYTES_MAX] = "AWS4";
     struct kv_slice scope = kv_slice_str(key->scope);
     int status = kv_access_key_write_secret(directory, key->identity, text + strlen(text));
 

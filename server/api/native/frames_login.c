@@ -167,7 +167,7 @@ int kv_frames_hello(struct kv_frames_conn *frames, struct kv_slice body, struct 
 
 struct access_key {
     char id[KV_ACCESS_KEY_ID_BYTES + 1];
-    char secret[KV_ACCESS_KEY_SECRET_BYTES + 1];
+    char secret[KV_ACCESS_KEY_SECRET_BYTES_MAX + 1];
 };
 
 /* The result borrows the key. */
@@ -226,64 +226,75 @@ static int take_login(struct kv_frames_conn *frames, struct kv_decoded_request *
 
 /* ---------------------------------------------------------------- new passwords */
 
+static int lack_memory(struct kv_error *ret_error)
+{
+    return kv_error_set(ret_error, KV_BUSY, "the server has no memory for a password");
+}
+
+/* Decodes the kept request with the verifiers in it. */
+static int decode_hashed(struct kv_frames_conn *frames,
+                         const struct kv_login_outcome *outcome,
+                         struct kv_arena *arena,
+                         struct kv_decoded_request *ret_decoded,
+                         struct kv_error *ret_error)
+{
+    const struct kv_machine_settings *settings =
+        &kv_net_thread_status(frames->conn.thread)->settings;
+    int status;
+
+    if (kv_decode_request(arena, kv_buf_slice(&frames->user_set), settings, ret_decoded, NULL) !=
+        0) {
+        return lack_memory(ret_error);
+    }
+    status = kv_login_put_hashes(outcome, arena, ret_decoded->request->user_set, ret_error);
+    /* The fields may be others now, and with them the machine version that they need. */
+    if (status == 0 &&
+        (kv_decoded_pack(arena, ret_decoded) != 0 ||
+         kv_decode_request(arena, ret_decoded->bytes, settings, ret_decoded, NULL) != 0)) {
+        return lack_memory(ret_error);
+    }
+    return status;
+}
+
 static void submit_hashed(struct kv_conn *conn, const struct kv_login_outcome *outcome)
 {
     struct kv_frames_conn *frames = kv_frames_of(conn);
     struct kv_net_batch *batch = kv_net_thread_batch(conn->thread);
-    const size_t size = strlen(outcome->verifier) + 1;
-    char *verifier = batch ? kv_arena_copy(&batch->arena, outcome->verifier, size) : NULL;
+    Kv__Request refused = KV__REQUEST__INIT;
     struct kv_decoded_request decoded;
     struct kv_error error;
-    int status = verifier && outcome->status == 0
-                     ? kv_decode_request(&batch->arena,
-                                         kv_slice_of(frames->user_set.data, frames->user_set.size),
-                                         &kv_net_thread_status(conn->thread)->settings,
-                                         &decoded,
-                                         &error)
-                     : KV_BUSY;
+    const int status = batch ? decode_hashed(frames, outcome, &batch->arena, &decoded, &error)
+                             : lack_memory(&error);
 
     kv_buf_deinit(&frames->user_set);
-    if (status == 0) {
-        decoded.request->user_set->secret_case = KV__USER_SET__SECRET_VERIFIER;
-        decoded.request->user_set->verifier = verifier;
-        status = kv_decoded_pack(&batch->arena, &decoded);
+    if (status != 0) {
+        refused.id = frames->login_id;
+        kv_decoded_request_init(&decoded, &refused);
+        decoded.status = status;
+        decoded.error = error;
     }
-    if (status == 0) {
-        kv_frames_submit(frames, batch, &decoded);
-    } else {
-        Kv__Request request = KV__REQUEST__INIT;
-
-        request.id = frames->login_id;
-        kv_decoded_request_init(&decoded, &request);
-        decoded.status =
-            kv_error_set(&decoded.error, KV_BUSY, "the server has no memory for a password");
-        kv_frames_submit(frames, NULL, &decoded);
-    }
+    kv_frames_submit(frames, status == 0 ? batch : NULL, &decoded);
 }
 
-/* Keeps the request without its password, and has that hashed. */
-static int hash_password(struct kv_frames_conn *frames, struct kv_decoded_request *decoded)
+/* Has the passwords hashed, and keeps the request with zeros in their place. */
+static int hash_passwords(struct kv_frames_conn *frames, struct kv_decoded_request *decoded)
 {
-    Kv__UserSet set = *decoded->request->user_set;
-    Kv__Request request = *decoded->request;
-    size_t size;
+    const Kv__Request *request = decoded->request;
+    const size_t size = kv__request__get_packed_size(request);
     int status;
 
-    set.secret_case = KV__USER_SET__SECRET__NOT_SET;
-    request.user_set = &set;
-    size = kv__request__get_packed_size(&request);
     kv_buf_init(&frames->user_set, size);
-    if (!kv_buf_reserve(&frames->user_set, size)) {
-        return kv_error_set(&decoded->error, KV_BUSY, "the server has no memory for a password");
-    }
-    frames->user_set.size = kv__request__pack(&request, frames->user_set.data);
-    frames->login_id = request.id;
-    status =
-        kv_login_hash(&frames->conn, decoded->request->user_set, submit_hashed, &decoded->error);
+    status = kv_buf_reserve(&frames->user_set, size)
+                 ? kv_login_hash(&frames->conn, request->user_set, submit_hashed, &decoded->error)
+                 : lack_memory(&decoded->error);
     if (status != 0) {
         kv_buf_deinit(&frames->user_set);
+        return status;
     }
-    return status;
+    kv_new_passwords_cleanse(request->user_set);
+    frames->user_set.size = kv__request__pack(request, frames->user_set.data);
+    frames->login_id = request->id;
+    return 0;
 }
 
 /* Root copies users from one shard to another. Unless users are on, every client may. */
@@ -311,14 +322,17 @@ static int take_user_set(struct kv_frames_conn *frames,
                          struct kv_net_batch *batch,
                          struct kv_decoded_request *decoded)
 {
-    const Kv__UserSet *set = decoded->request->user_set;
+    Kv__Password passwords[KV_SET_PASSWORDS_MAX];
+    const size_t n = kv_user_set_passwords(decoded->request->user_set, passwords);
 
-    if (set->secret_case == KV__USER_SET__SECRET_VERIFIER &&
-        check_verifier(&frames->conn, set->verifier, &decoded->error) != 0) {
-        return KV_INVALID;
+    for (size_t i = 0; i < n; i++) {
+        if (!kv_password_needs_hash(&passwords[i]) &&
+            check_verifier(&frames->conn, passwords[i].verifier, &decoded->error) != 0) {
+            return KV_INVALID;
+        }
     }
     if (kv_command_has_password(decoded->request)) {
-        const int status = hash_password(frames, decoded);
+        const int status = hash_passwords(frames, decoded);
 
         return status == 0 ? 1 : status;
     }
@@ -363,11 +377,9 @@ bool kv_frames_screen(struct kv_frames_conn *frames,
         status = kv_error_set(
             &decoded->error, KV_INVALID, "the field token_secret is the server's: leave it out");
     }
-    if (request->command_case == KV__REQUEST__COMMAND_USER_SET &&
-        kv_command_has_password(request)) {
-        /* password_sha256 is at the same place. */
+    if (kv_command_has_password(request)) {
         frames->has_secret = true;
-        kv_crypto_cleanse(request->user_set->password.data, request->user_set->password.len);
+        kv_new_passwords_cleanse(request->user_set);
     }
     if (frames->has_secret) {
         kv_crypto_cleanse((void *)(uintptr_t)sent.data, sent.size);

@@ -68,15 +68,12 @@ static void on_login(struct kv_conn *conn, const struct kv_login_outcome *outcom
 static void on_hash(struct kv_conn *conn, const struct kv_login_outcome *outcome)
 {
     struct resp_conn *resp = (struct resp_conn *)conn;
-    Kv__UserSet *set = resp->dialog.call->request->user_set;
+    struct kv_error error;
+    const int status = kv_login_put_hashes(
+        outcome, &resp->dialog.batch->arena, resp->dialog.call->request->user_set, &error);
 
-    if (outcome->status == 0) {
-        set->secret_case = KV__USER_SET__SECRET_VERIFIER;
-        set->verifier = kv_arena_copy(
-            &resp->dialog.batch->arena, outcome->verifier, strlen(outcome->verifier) + 1);
-        resp->dialog.status = set->verifier ? 0 : KV_NO_MEMORY;
-    } else {
-        take_status(resp, outcome->status, outcome->message);
+    if (status != 0) {
+        take_status(resp, status, error.message);
     }
     go_on(resp);
 }
@@ -112,8 +109,7 @@ static int ask(struct resp_conn *resp, struct kv_error *ret_error)
         const struct kv_credentials credentials = {.way = KV_LOGIN_BY_PASSWORD,
                                                    .user = kv_slice_str(request->login->user),
                                                    .secret =
-                                                       kv_slice_of_proto(request->login->password),
-                                                   .only_checks = dialog->call->only_tries};
+                                                       kv_slice_of_proto(request->login->password)};
 
         return kv_login_begin(&resp->conn, &credentials, on_login, ret_error);
     }
@@ -124,8 +120,7 @@ static int ask(struct resp_conn *resp, struct kv_error *ret_error)
     }
     if (kv_command_has_password(request)) {
         status = kv_login_hash(&resp->conn, request->user_set, on_hash, ret_error);
-        /* password_sha256 is at the same place. */
-        cleanse(request->user_set->password.data, request->user_set->password.len);
+        kv_new_passwords_cleanse(request->user_set);
         return status;
     }
     command = kv_resp_command(dialog->batch, dialog->call);

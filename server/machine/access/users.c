@@ -3,7 +3,6 @@
 #include "common/assert.h"
 #include "server/machine/store/memory.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
@@ -36,18 +35,19 @@ static void unstore(struct kv_users *users, struct kv_stored *stored)
 
 /* ---------------------------------------------------------------- sorted arrays */
 
-static size_t place_of_number(struct kv_user *const *sorted, size_t n, bool by_id, uint64_t number)
+static size_t place_of_number(const struct kv_users *users, bool of_id, uint64_t number)
 {
     size_t low = 0;
+    size_t high = of_id ? users->n : users->n_identities;
 
-    while (low < n) {
-        const size_t middle = low + (n - low) / 2;
-        const Kv__User *record = sorted[middle]->record;
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
 
-        if ((by_id ? record->id : record->identity) < number) {
+        if ((of_id ? users->by_id[middle]->record->id : users->identities[middle].identity) <
+            number) {
             low = middle + 1;
         } else {
-            n = middle;
+            high = middle;
         }
     }
     return low;
@@ -93,6 +93,36 @@ static void remove_at(struct kv_user **sorted, size_t n, size_t at)
     memmove(sorted + at, sorted + at + 1, (n - at - 1) * sizeof(void *));
 }
 
+static void link_identities(struct kv_users *users, struct kv_user *user)
+{
+    uint64_t all[KV_USER_IDENTITIES_MAX];
+
+    for (size_t n = kv_secrets_identities(&user->secrets, user->record->identity, all); n > 0;
+         n--) {
+        const size_t at = place_of_number(users, false, all[n - 1]);
+        struct kv_user_identity *place = &users->identities[at];
+
+        memmove(place + 1, place, (users->n_identities++ - at) * sizeof *place);
+        *place = (struct kv_user_identity){all[n - 1], user};
+    }
+    users->n_access_keys += user->secrets.n_keys;
+}
+
+static void unlink_identities(struct kv_users *users, const struct kv_user *user)
+{
+    uint64_t all[KV_USER_IDENTITIES_MAX];
+
+    for (size_t n = kv_secrets_identities(&user->secrets, user->record->identity, all); n > 0;
+         n--) {
+        const size_t at = place_of_number(users, false, all[n - 1]);
+        struct kv_user_identity *place = &users->identities[at];
+
+        memmove(place, place + 1, (--users->n_identities - at) * sizeof *place);
+        users->recent[all[n - 1] % KV_USERS_RECENT] = (struct kv_user_identity){0};
+    }
+    users->n_access_keys -= user->secrets.n_keys;
+}
+
 static void link_user(struct kv_users *users, struct kv_user *user)
 {
     const Kv__User *record = user->record;
@@ -100,16 +130,14 @@ static void link_user(struct kv_users *users, struct kv_user *user)
 
     KV_ASSERT(n < KV_USERS_MAX);
     if (!users->by_name) {
-        users->by_name = kv_machine_alloc((size_t)3 * KV_USERS_MAX * sizeof(void *));
+        users->by_name = kv_machine_alloc((size_t)2 * KV_USERS_MAX * sizeof(void *));
         users->by_id = users->by_name + KV_USERS_MAX;
-        users->by_identity = users->by_id + KV_USERS_MAX;
+        users->identities = kv_machine_alloc((size_t)KV_USER_IDENTITIES_MAX * KV_USERS_MAX *
+                                             sizeof *users->identities);
     }
     insert_at(users->by_name, n, kv_users_place(users, record->name), user);
-    insert_at(users->by_id, n, place_of_number(users->by_id, n, true, record->id), user);
-    insert_at(users->by_identity,
-              n,
-              place_of_number(users->by_identity, n, false, record->identity),
-              user);
+    insert_at(users->by_id, n, place_of_number(users, true, record->id), user);
+    link_identities(users, user);
     users->n++;
     if (strcmp(record->name, KV_USER_DEFAULT) == 0 && record->enabled && !record->has_password) {
         users->nobody = user;
@@ -142,31 +170,31 @@ struct kv_user *kv_users_find(const struct kv_users *users, const char *name)
 
 struct kv_user *kv_users_find_id(const struct kv_users *users, uint64_t id)
 {
-    const size_t at = place_of_number(users->by_id, users->n, true, id);
+    const size_t at = place_of_number(users, true, id);
 
     return at < users->n && users->by_id[at]->record->id == id ? users->by_id[at] : NULL;
 }
 
 struct kv_user *kv_users_find_identity(const struct kv_users *users, uint64_t identity)
 {
-    const size_t at = place_of_number(users->by_identity, users->n, false, identity);
+    const size_t at = place_of_number(users, false, identity);
 
-    return at < users->n && users->by_identity[at]->record->identity == identity
-               ? users->by_identity[at]
+    return at < users->n_identities && users->identities[at].identity == identity
+               ? users->identities[at].user
                : NULL;
 }
 
 struct kv_user *kv_users_identify(struct kv_users *users, uint64_t identity)
 {
-    struct kv_user **recent = &users->recent[identity % KV_USERS_RECENT];
+    struct kv_user_identity *recent = &users->recent[identity % KV_USERS_RECENT];
 
     if (identity == KV_IDENTITY_NOBODY) {
         return users->nobody;
     }
-    if (!*recent || (*recent)->record->identity != identity) {
-        *recent = kv_users_find_identity(users, identity);
+    if (!recent->user || recent->identity != identity) {
+        *recent = (struct kv_user_identity){identity, kv_users_find_identity(users, identity)};
     }
-    return *recent && (*recent)->record->enabled ? *recent : NULL;
+    return recent->user && recent->user->record->enabled ? recent->user : NULL;
 }
 
 void kv_users_count_lease(struct kv_users *users, uint64_t owner, int sign)
@@ -201,11 +229,9 @@ void kv_users_remove(struct kv_users *users, struct kv_user *user)
     const size_t n = users->n;
 
     remove_at(users->by_name, n, kv_users_place(users, record->name));
-    remove_at(users->by_id, n, place_of_number(users->by_id, n, true, record->id));
-    remove_at(
-        users->by_identity, n, place_of_number(users->by_identity, n, false, record->identity));
+    remove_at(users->by_id, n, place_of_number(users, true, record->id));
+    unlink_identities(users, user);
     users->n--;
-    users->recent[record->identity % KV_USERS_RECENT] = NULL;
     if (users->nobody == user) {
         users->nobody = NULL;
     }
@@ -214,17 +240,17 @@ void kv_users_remove(struct kv_users *users, struct kv_user *user)
     free(user);
 }
 
-void kv_users_put(struct kv_users *users, const Kv__User *record, const char *verifier)
+void kv_users_put(struct kv_users *users, const Kv__User *record, const struct kv_secrets *secrets)
 {
     struct kv_user *former = kv_users_find(users, record->name);
     struct kv_user *user = kv_machine_alloc(sizeof *user);
 
     *user = (struct kv_user){
-        .stored = store(users, &record->base, XXH3_64bits(verifier, strlen(verifier))),
+        .stored = store(users, &record->base, kv_secrets_hash(secrets, record->identity)),
+        .secrets = *secrets,
         .n_leases = former ? former->n_leases : 0,
         .n_sessions = former ? former->n_sessions : 0};
     user->record = (const Kv__User *)(const void *)user->stored.message;
-    (void)snprintf(user->verifier, sizeof user->verifier, "%s", verifier);
     if (former) {
         kv_users_remove(users, former);
     }
@@ -308,7 +334,7 @@ static void take_role(struct kv_users *users, const struct kv_user *user, const 
             roles[record.n_roles++] = user->record->roles[i];
         }
     }
-    kv_users_put(users, &record, user->verifier);
+    kv_users_put(users, &record, &user->secrets);
 }
 
 void kv_users_remove_role(struct kv_users *users, struct kv_users_role *role)
@@ -340,6 +366,7 @@ void kv_users_deinit(struct kv_users *users)
         free(users->roles[i]);
     }
     free(users->by_name);
+    free(users->identities);
     free(users->roles);
 }
 
@@ -393,16 +420,20 @@ void kv_users_check_invariants(const struct kv_users *users)
 
         KV_ASSERT(i == 0 || strcmp(users->by_name[i - 1]->record->name, record->name) < 0);
         KV_ASSERT(i == 0 || users->by_id[i - 1]->record->id < users->by_id[i]->record->id);
-        KV_ASSERT(i == 0 || users->by_identity[i - 1]->record->identity <
-                                users->by_identity[i]->record->identity);
-        KV_ASSERT(record->id > KV_IDENTITY_ADMINISTRATOR && record->id <= record->identity &&
-                  record->identity <= users->last_number);
-        KV_ASSERT((bool)record->has_password == (users->by_name[i]->verifier[0] != '\0'));
+        KV_ASSERT(record->id > KV_IDENTITY_ADMINISTRATOR);
+        KV_ASSERT(kv_users_find_identity(users, record->identity) == users->by_name[i]);
+        KV_ASSERT((bool)record->has_password == (users->by_name[i]->secrets.n_passwords > 0));
         for (size_t j = 0; j < record->n_roles; j++) {
             KV_ASSERT(strcmp(record->roles[j], KV_ROLE_ROOT) == 0 ||
                       kv_users_find_role(users, record->roles[j]));
         }
         hash += users->by_name[i]->stored.hash;
+    }
+    for (size_t i = 0; i < users->n_identities; i++) {
+        const struct kv_user_identity *one = &users->identities[i];
+
+        KV_ASSERT(i == 0 || one[-1].identity < one->identity);
+        KV_ASSERT(one->user->record->id <= one->identity && one->identity <= users->last_number);
     }
     for (size_t i = 0; i < users->n_roles; i++) {
         hash += users->roles[i]->stored.hash;

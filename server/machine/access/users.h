@@ -6,6 +6,7 @@
 #define KV_MACHINE_USERS_H
 
 #include "server/machine/access/rights.h"
+#include "server/machine/access/secrets.h"
 
 #define KV_USER_DEFAULT "default"
 enum { KV_USERS_RECENT = 256 };
@@ -21,15 +22,20 @@ struct kv_stored {
 struct kv_user {
     const Kv__User *record; /* the message of `stored` */
     struct kv_stored stored;
-    char verifier[KV_VERIFIER_BYTES_MAX + 1]; /* in no message; "": no password */
-    uint64_t n_leases;                        /* that the user owns; follows from the leases */
-    uint64_t n_sessions;                      /* likewise */
-    struct kv_rights *rights;                 /* NULL: not merged yet */
+    struct kv_secrets secrets; /* not in the record */
+    uint64_t n_leases;         /* that the user owns; follows from the leases */
+    uint64_t n_sessions;       /* likewise */
+    struct kv_rights *rights;  /* NULL: not merged yet */
 };
 
 struct kv_users_role {
     const Kv__Role *record;
     struct kv_stored stored;
+};
+
+struct kv_user_identity {
+    uint64_t identity;
+    struct kv_user *user;
 };
 
 /* Zero-initialise. */
@@ -40,16 +46,19 @@ struct kv_users {
     bool root_added;      /* RoleSet.root_added */
     bool has_secret;
     uint8_t secret[KV_TOKEN_SECRET_BYTES];
-    /* Three orders of the same users; NULL until there is one. */
-    struct kv_user **by_name, **by_id, **by_identity;
+    /* Two orders of the same users; NULL until there is one. */
+    struct kv_user **by_name, **by_id;
     size_t n;
+    struct kv_user_identity *identities; /* all that kv_secrets_identities() lists, ascending */
+    size_t n_identities;
+    size_t n_access_keys;
     struct kv_users_role **roles; /* by name */
     size_t n_roles;
     struct kv_user *nobody; /* of a client without a login; NULL: such a client is refused */
     uint64_t bytes;         /* packed, of users and roles */
     uint64_t hash;          /* sum over users and roles */
     uint64_t rights_bytes;  /* of the merged rights; not of the state */
-    struct kv_user *recent[KV_USERS_RECENT]; /* found before, by identity modulo its size */
+    struct kv_user_identity recent[KV_USERS_RECENT]; /* found before, by identity modulo its size */
 };
 
 void kv_users_deinit(struct kv_users *users);
@@ -71,8 +80,8 @@ void kv_users_count_session(struct kv_users *users, uint64_t owner, int sign);
 /* Returns a number that no id or identity has had. */
 uint64_t kv_users_new_number(struct kv_users *users);
 /* Copies a user into the place of the one with the same name, which has the same id, or adds one.
- * The record and the verifier may borrow from the former one. There is room. */
-void kv_users_put(struct kv_users *users, const Kv__User *record, const char *verifier);
+ * The record and the secrets may borrow from the former one. There is room. */
+void kv_users_put(struct kv_users *users, const Kv__User *record, const struct kv_secrets *secrets);
 void kv_users_remove(struct kv_users *users, struct kv_user *user);
 /* As kv_users_put(). */
 void kv_users_put_role(struct kv_users *users, const Kv__Role *record);

@@ -64,6 +64,7 @@ struct kv_answer {
         Kv__TopicListResult topic_list;
         Kv__SubscribersResult subscribers;
         Kv__WhoAmIResult who_am_i;
+        Kv__UserSetResult user_set;
         Kv__UserListResult user_list;
         Kv__RoleListResult role_list;
         Kv__QuotaListResult quota_list;

@@ -5,6 +5,7 @@
 #include "server/machine/snapshot/load_internal.h"
 #include "server/machine/store/memory.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 enum { USERS_NUMBERS = 3, QUOTA_NUMBERS = KV_QUOTA_AMOUNTS + 2 };
@@ -45,6 +46,25 @@ static int append_stored(struct kv_buf *items,
                   &(struct part){.kind = kind,
                                  .key = kv_slice_str(key),
                                  .rest = kv_slice_of(stored->packed, stored->size)});
+}
+
+static int append_user(struct kv_buf *items, const struct kv_user *user)
+{
+    const char *verifier = kv_secrets_only_verifier(&user->secrets, user->record->identity);
+    struct kv_secrets_messages messages;
+    Kv__User record = *user->record;
+    struct kv_stored whole;
+    int status;
+
+    if (verifier) {
+        return append_stored(items, KV_ITEM_USER, verifier, &user->stored);
+    }
+    kv_secrets_show(&user->secrets, KV_SHOW_ALL_SECRETS, &messages, &record);
+    whole.packed = kv_machine_alloc(kv__user__get_packed_size(&record));
+    whole.size = kv__user__pack(&record, whole.packed);
+    status = append_stored(items, KV_ITEM_USER, "", &whole);
+    free(whole.packed);
+    return status;
 }
 
 static int append_quota(struct kv_buf *items, const struct kv_quota *quota)
@@ -114,9 +134,7 @@ int kv_access_items(const struct kv_machine *machine, struct kv_buf *items)
         status = append_stored(items, KV_ITEM_ROLE, "", &users->roles[i]->stored);
     }
     for (size_t i = 0; i < users->n && status == 0; i++) {
-        const struct kv_user *user = users->by_name[i];
-
-        status = append_stored(items, KV_ITEM_USER, user->verifier, &user->stored);
+        status = append_user(items, users->by_name[i]);
     }
     for (size_t i = 0; i < quotas->n && status == 0; i++) {
         status = append_quota(items, quotas->sorted[i]);
@@ -174,7 +192,29 @@ static bool is_new_role(const struct kv_users *users, const Kv__Role *role)
            are_sound(role->grants, role->n_grants);
 }
 
-static bool is_new_user(const struct kv_users *users, const Kv__User *user, const char *verifier)
+static bool are_new_identities(const struct kv_users *users,
+                               const Kv__User *user,
+                               const struct kv_secrets *secrets)
+{
+    uint64_t all[KV_USER_IDENTITIES_MAX];
+    const size_t n = kv_secrets_identities(secrets, user->identity, all);
+
+    for (size_t i = 0; i < n; i++) {
+        for (size_t j = 0; j < i; j++) {
+            if (all[j] == all[i]) {
+                return false;
+            }
+        }
+        if (all[i] < user->id || all[i] > users->last_number ||
+            kv_users_find_identity(users, all[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool
+is_new_user(const struct kv_users *users, const Kv__User *user, const struct kv_secrets *secrets)
 {
     for (size_t i = 0; i < user->n_roles; i++) {
         if (strcmp(user->roles[i], KV_ROLE_ROOT) != 0 &&
@@ -185,11 +225,10 @@ static bool is_new_user(const struct kv_users *users, const Kv__User *user, cons
     return kv_users_check_name(user->name, "user", NULL) == 0 && users->n < KV_USERS_MAX &&
            kv_users_place(users, user->name) == users->n && user->limits &&
            user->n_roles <= KV_USER_ROLES_MAX && are_sound(user->grants, user->n_grants) &&
-           (bool)user->has_password == (verifier[0] != '\0') &&
+           (bool)user->has_password == (secrets->n_passwords > 0) &&
            strlen(user->redis_rules) <= KV_REDIS_RULES_BYTES_MAX &&
-           user->id > KV_IDENTITY_ADMINISTRATOR && user->id <= user->identity &&
-           user->identity <= users->last_number && !kv_users_find_id(users, user->id) &&
-           !kv_users_find_identity(users, user->identity);
+           user->id > KV_IDENTITY_ADMINISTRATOR && !kv_users_find_id(users, user->id) &&
+           are_new_identities(users, user, secrets);
 }
 
 static bool load_role(struct kv_users *users, const struct kv_item *item)
@@ -204,20 +243,36 @@ static bool load_role(struct kv_users *users, const struct kv_item *item)
     return is_sound;
 }
 
-static bool load_user(struct kv_users *users, const struct kv_item *item)
+static bool load_secrets(const Kv__User *user, struct kv_slice verifier, struct kv_secrets *ret)
 {
-    char verifier[KV_VERIFIER_BYTES_MAX + 1] = {0};
-    Kv__User *user;
-    bool is_sound;
-
-    if (item->key.size > KV_VERIFIER_BYTES_MAX || memchr(item->key.data, '\0', item->key.size)) {
+    if (!kv_secrets_read(user, ret)) {
         return false;
     }
-    memcpy(verifier, item->key.data, item->key.size);
-    user = kv__user__unpack(&kv_machine_allocator, item->value.size, item->value.data);
-    is_sound = user && is_new_user(users, user, verifier);
+    if (verifier.size == 0) {
+        return true;
+    }
+    if (verifier.size > KV_VERIFIER_BYTES_MAX || memchr(verifier.data, '\0', verifier.size) ||
+        ret->n_passwords + ret->n_keys > 0) {
+        return false;
+    }
+    ret->n_passwords = 1;
+    ret->passwords[0].identity = user->identity;
+    memcpy(ret->passwords[0].verifier, verifier.data, verifier.size);
+    return true;
+}
+
+static bool load_user(struct kv_users *users, const struct kv_item *item)
+{
+    Kv__User *user = kv__user__unpack(&kv_machine_allocator, item->value.size, item->value.data);
+    struct kv_secrets secrets;
+    const bool is_sound =
+        user && load_secrets(user, item->key, &secrets) && is_new_user(users, user, &secrets);
+
     if (is_sound) {
-        kv_users_put(users, user, verifier);
+        Kv__User record = *user;
+
+        record.n_passwords = record.n_access_keys = 0;
+        kv_users_put(users, &record, &secrets);
     }
     kv__user__free_unpacked(user, &kv_machine_allocator);
     return is_sound;

@@ -22,39 +22,50 @@
  *            as MARKS, of the archive
  *   QUIET    one (machine version 13): u64 revision of store/past/patterns.h, 1 if they have news,
  *            the three numbers of struct kv_quiet. The value has u64 end, first and last revision
- * of each lasting hold PATTERN  one for each, ascending: u64 revision, bytes, style; the key is its
- * prefix, the type its state SESSIONS one when a session was ever opened: u64 last id given, number
- * of sessions, their bytes SESSION  one for each, by ascending id: sessions_snapshot.c WAITERS  one
- * when a pop ever waited: u64 last number given, number of those that wait WAITER   one for each,
- * by ascending number: waiters_snapshot.c STAGING  one for each MiB that a staged write has
- * received (machine version 13), and one at least; by ascending id: u64 id, size, deadline. The key
- * of the first is the prefix LEASES   n times u64 id, ttl, deadline, twice the owner plus 1 when it
- * was revoked; by ascending id: leases.c FLUSHED  one for each range of a gradual deletion (machine
- * version 13), the oldest first; the key is its start, the value u64 revision and its end PROTECTED
- * one for each protected prefix (machine version 12), ascending; it is the key SHARD    one in a
- * cluster with shards (machine version 11); the key is the least key not counted yet, the value a
- * packed ShardState without move, records and counts of slots USERS    one when a user, role, quota
- * or mode was ever set (machine version 9); the value is u64 revision of the users, last number
- * given, kv_users_switches(), then the secret of tokens, if any ROLE     one for each, by ascending
- * name; the value is a packed Role USER     one for each, by ascending name; the key is the
- * verifier, the value a packed User QUOTA    one for each, by ascending prefix, which is the key;
- * the value is u64 limit of keys, bytes, leased keys, requests, 1 while it counts, then the least
- * key not counted yet SCRIPT   one for each item of script/stored.h (machine version 10), in their
- * order: u64 kind, number; the key is its name, the value its body MOVES    one when the shard was
- * ever in a move (machine version 11): store/shards/moves.c TOPICS   one when a topic ever was: u64
- * revision and number of the newest message of those that are gone, number of topics, of messages,
- * their bytes; after a restore (machine version 4) the value is u64 revision: up to it messages of
- * any topic may be missing TOPIC    one for each, by ascending name: u64 revision and number of the
- * newest message that was dropped; the key is its name MESSAGE  one for each, in the order of their
- * publication: u64 revision, number in it, cluster time; key is the topic, value the payload; type
- * 1 (machine version 12): by Redis SUBSCRIBERS one for each record of coordination/subscribers.h
- * (machine version 12), ascending DROPPED  one for each large collection that an archived event has
- * ended: u64 number; type BASE     a live key as of the base revision, by ascending key: u64 mod
- * revision, create revision, version; type. From machine version 11 on, a key that was not live
- * then may stand here with its first version since, so that it loads in bulk. Then create revision
- * and version are 0, unless there is a MOVES item ELEMENT  an element of those of them that are
- * large collections, or of a DROPPED one, by ascending key: u64 mod revision; type of the
- * collection ARCHIVED one for each event of the archive, in its order: u64 revision, offset, enum
+ *            of each lasting hold
+ *   PATTERN  one for each, ascending: u64 revision, bytes, style; the key is its prefix, the type
+ *            its state
+ *   SESSIONS one when a session was ever opened: u64 last id given, number of sessions, their bytes
+ *   SESSION  one for each, by ascending id: sessions_snapshot.c
+ *   WAITERS  one when a pop ever waited: u64 last number given, number of those that wait
+ *   WAITER   one for each, by ascending number: waiters_snapshot.c
+ *   STAGING  one for each MiB that a staged write has received (machine version 13), and one at
+ *            least; by ascending id: u64 id, size, deadline. The key of the first is the prefix
+ *   LEASES   n times u64 id, ttl, deadline, twice the owner plus 1 when it was revoked; by
+ *            ascending id: leases.c
+ *   FLUSHED  one for each range of a gradual deletion (machine version 13), the oldest first; the
+ *            key is its start, the value u64 revision and its end
+ *   PROTECTED one for each protected prefix (machine version 12), ascending; it is the key
+ *   SHARD    one in a cluster with shards (machine version 11); the key is the least key not
+ *            counted yet, the value a packed ShardState without move, records and counts of slots
+ *   USERS    one when a user, role, quota or mode was ever set (machine version 9); the value is
+ *            u64 revision of the users, last number given, kv_users_switches(), then the secret of
+ *            tokens, if any
+ *   ROLE     one for each, by ascending name; the value is a packed Role
+ *   USER     one for each, by ascending name; the key is the verifier, the value a packed User; or,
+ *            unless kv_secrets_only_verifier() gives one, there is no key, and the User has all its
+ *            passwords and keys (machine version 13)
+ *   QUOTA    one for each, by ascending prefix, which is the key; the value is u64 limit of keys,
+ *            bytes, leased keys, requests, 1 while it counts, then the least key not counted yet
+ *   SCRIPT   one for each item of script/stored.h (machine version 10), in their order: u64 kind,
+ *            number; the key is its name, the value its body
+ *   MOVES    one when the shard was ever in a move (machine version 11): store/shards/moves.c
+ *   TOPICS   one when a topic ever was: u64 revision and number of the newest message of those that
+ *            are gone, number of topics, of messages, their bytes; after a restore (machine version
+ *            4) the value is u64 revision: up to it messages of any topic may be missing
+ *   TOPIC    one for each, by ascending name: u64 revision and number of the newest message that
+ *            was dropped; the key is its name
+ *   MESSAGE  one for each, in the order of their publication: u64 revision, number in it, cluster
+ *            time; key is the topic, value the payload; type 1 (machine version 12): by Redis
+ *   SUBSCRIBERS one for each record of coordination/subscribers.h (machine version 12), ascending
+ *   DROPPED  one for each large collection that an archived event has ended: u64 number; type
+ *   BASE     a live key as of the base revision, by ascending key: u64 mod revision, create
+ *            revision, version; type. From machine version 11 on, a key that was not live then may
+ *            stand here with its first version since, so that it loads in bulk. Then create
+ *            revision and version are 0, unless there is a MOVES item
+ *   ELEMENT  an element of those of them that are large collections, or of a DROPPED one, by
+ *            ascending key: u64 mod revision; type of the collection
+ *   ARCHIVED one for each event of the archive, in its order: u64 revision, offset, enum
  *            kv_archived_flag; then u64 mod revision (0: none), create revision and version of what
  *            it replaced. Type, value and life are those of that version
  *   CHANGE, ELEMENT_CHANGE

@@ -69,11 +69,21 @@ int kv_access_key_write_id(const struct kv_directory *directory,
 
 int kv_access_key_write_secret(const struct kv_directory *directory,
                                uint64_t identity,
-                               char ret_text[KV_ACCESS_KEY_SECRET_BYTES + 1])
+                               char ret_text[KV_ACCESS_KEY_SECRET_BYTES_MAX + 1])
 {
+    const struct kv_directory_user *user = kv_directory_identify(directory, identity);
     uint8_t bytes[KV_SHA256_BYTES];
-    const int status = derive(directory, secret_label, identity, bytes);
+    int status;
 
+    for (size_t i = 0; user && i < user->secrets.n_keys; i++) {
+        const struct kv_secrets_key *key = &user->secrets.keys[i];
+
+        if (key->identity == identity) {
+            memcpy(ret_text, key->secret, sizeof key->secret);
+            return 0;
+        }
+    }
+    status = derive(directory, secret_label, identity, bytes);
     if (status == 0) {
         write_digits(bytes, KV_ACCESS_KEY_SECRET_BYTES, ret_text);
     }
@@ -84,10 +94,11 @@ int kv_access_key_write_secret(const struct kv_directory *directory,
 uint64_t kv_access_key_identify(const struct kv_directory *directory, struct kv_slice id)
 {
     char expected[KV_ACCESS_KEY_ID_BYTES + 1];
+    const struct kv_secrets_key *stored = kv_directory_find_key(directory, id);
     uint64_t identity;
 
-    if (id.size != KV_ACCESS_KEY_ID_BYTES) {
-        return 0;
+    if (stored || id.size != KV_ACCESS_KEY_ID_BYTES) {
+        return stored ? stored->identity : 0;
     }
     identity = read_identity(id.data);
     if (kv_access_key_write_id(directory, identity, expected) != 0 ||

@@ -99,16 +99,15 @@ static struct kv_directory_user *new_entry(const struct kv_user *user,
                                            const struct kv_directory_user *former)
 {
     const Kv__User *record = user->record;
-    struct kv_directory_user *entry =
-        allocate(1,
-                 sizeof *entry + strlen(record->name) + strlen(user->verifier) +
-                     strlen(record->redis_rules) + 3 + user->stored.size);
+    struct kv_directory_user *entry = allocate(
+        1,
+        sizeof *entry + strlen(record->name) + strlen(record->redis_rules) + 2 + user->stored.size);
     char *at = entry->texts;
 
     entry->id = record->id;
     entry->identity = record->identity;
     entry->name = append_text(&at, record->name);
-    entry->verifier = append_text(&at, user->verifier);
+    entry->secrets = user->secrets;
     entry->redis_rules = append_text(&at, record->redis_rules);
     entry->record =
         kv_slice_of(memcpy(at, user->stored.packed, user->stored.size), user->stored.size);
@@ -134,17 +133,50 @@ static struct kv_directory_user *new_entry(const struct kv_user *user,
     return entry;
 }
 
-static void insert(const struct kv_directory *directory,
-                   struct kv_directory_user **table,
-                   uint64_t key,
-                   struct kv_directory_user *entry)
+/* One table serves all three ways to find a user, so a match of `key` proves nothing yet. */
+struct kv_directory_slot {
+    uint64_t key; /* an identity, or the hash of a name or of a key's id */
+    const struct kv_directory_user *user;
+};
+
+static void
+insert(struct kv_directory *directory, uint64_t key, const struct kv_directory_user *entry)
 {
     size_t slot = first_slot(directory, key);
 
-    while (table[slot]) {
+    while (directory->slots[slot].user) {
         slot = (slot + 1) & directory->slot_mask;
     }
-    table[slot] = entry;
+    directory->slots[slot] = (struct kv_directory_slot){key, entry};
+}
+
+static void index_user(struct kv_directory *directory, const struct kv_directory_user *entry)
+{
+    uint64_t identities[KV_USER_IDENTITIES_MAX];
+
+    insert(directory, entry->name_hash, entry);
+    for (size_t n = kv_secrets_identities(&entry->secrets, entry->identity, identities); n > 0;
+         n--) {
+        insert(directory, identities[n - 1], entry);
+    }
+    for (size_t i = 0; i < entry->secrets.n_keys; i++) {
+        insert(directory, hash_name(kv_slice_str(entry->secrets.keys[i].id)), entry);
+    }
+}
+
+/* Returns the next user under this key, or NULL. *tried begins as 0. */
+static const struct kv_directory_user *
+next_user(const struct kv_directory *directory, uint64_t key, size_t *tried)
+{
+    while (directory->n_users > 0) {
+        const struct kv_directory_slot *slot =
+            &directory->slots[(first_slot(directory, key) + (*tried)++) & directory->slot_mask];
+
+        if (!slot->user || slot->key == key) {
+            return slot->user;
+        }
+    }
+    return NULL;
 }
 
 /* Covers what entries copy from roles, so a change of grants makes no new entry. */
@@ -168,14 +200,13 @@ static void copy_users(struct kv_directory *directory,
     size_t n_slots = 2;
     size_t at = 0;
 
-    while (n_slots < 2 * users->n) {
+    while (n_slots < 2 * (users->n + users->n_identities + users->n_access_keys)) {
         n_slots *= 2;
     }
     directory->slot_mask = n_slots - 1;
     directory->roles_hash = hash_roles(users);
     directory->users = allocate(users->n, sizeof(void *));
-    directory->by_name = allocate(n_slots, sizeof(void *));
-    directory->by_identity = allocate(n_slots, sizeof(void *));
+    directory->slots = allocate(n_slots, sizeof *directory->slots);
     for (size_t i = 0; i < users->n; i++) {
         const struct kv_user *user = users->by_id[i];
         const uint64_t id = user->record->id;
@@ -185,7 +216,7 @@ static void copy_users(struct kv_directory *directory,
             at++;
         }
         entry = at < former->n_users && former->users[at]->id == id ? former->users[at] : NULL;
-        /* A new verifier comes with a new identity. */
+        /* The hash covers the secrets, too. */
         if (!entry || entry->record_hash != user->stored.hash ||
             entry->identity != user->record->identity ||
             (user->record->n_roles > 0 && directory->roles_hash != former->roles_hash)) {
@@ -193,8 +224,7 @@ static void copy_users(struct kv_directory *directory,
         }
         hold(&entry->references);
         directory->users[directory->n_users++] = entry;
-        insert(directory, directory->by_name, entry->name_hash, entry);
-        insert(directory, directory->by_identity, entry->identity, entry);
+        index_user(directory, entry);
         if (user == users->nobody && entry->enabled) {
             directory->nobody = entry;
         }
@@ -204,15 +234,13 @@ static void copy_users(struct kv_directory *directory,
 const struct kv_directory_user *kv_directory_find(const struct kv_directory *directory,
                                                   struct kv_slice name)
 {
+    const uint64_t key = hash_name(name);
     const struct kv_directory_user *entry;
+    size_t tried = 0;
 
-    if (directory->n_users == 0) {
-        return NULL;
-    }
-    for (size_t slot = first_slot(directory, hash_name(name));
-         (entry = directory->by_name[slot]) && !kv_slice_equal(name, kv_slice_str(entry->name));
-         slot = (slot + 1) & directory->slot_mask) {
-    }
+    do {
+        entry = next_user(directory, key, &tried);
+    } while (entry && !kv_slice_equal(name, kv_slice_str(entry->name)));
     return entry;
 }
 
@@ -221,14 +249,32 @@ const struct kv_directory_user *kv_directory_identify(const struct kv_directory 
 {
     const struct kv_directory_user *entry;
 
-    if (directory->n_users == 0) {
-        return NULL;
+    for (size_t tried = 0; (entry = next_user(directory, identity, &tried));) {
+        uint64_t all[KV_USER_IDENTITIES_MAX];
+
+        for (size_t n = kv_secrets_identities(&entry->secrets, entry->identity, all); n > 0; n--) {
+            if (all[n - 1] == identity) {
+                return entry->enabled ? entry : NULL;
+            }
+        }
     }
-    for (size_t slot = first_slot(directory, identity);
-         (entry = directory->by_identity[slot]) && entry->identity != identity;
-         slot = (slot + 1) & directory->slot_mask) {
+    return NULL;
+}
+
+const struct kv_secrets_key *kv_directory_find_key(const struct kv_directory *directory,
+                                                   struct kv_slice id)
+{
+    const uint64_t hash = hash_name(id);
+    const struct kv_directory_user *entry;
+
+    for (size_t tried = 0; (entry = next_user(directory, hash, &tried));) {
+        const struct kv_secrets_key *key = kv_secrets_find_key(&entry->secrets, id);
+
+        if (key) {
+            return entry->enabled ? key : NULL;
+        }
     }
-    return entry && entry->enabled ? entry : NULL;
+    return NULL;
 }
 
 /* ---------------------------------------------------------------- grants */
@@ -434,6 +480,7 @@ void kv_directory_release(struct kv_directory *directory)
     for (size_t i = 0; i < directory->n_users; i++) {
         if (is_last(&directory->users[i]->references)) {
             kv_user_state_release(directory->users[i]->state);
+            kv_crypto_cleanse(&directory->users[i]->secrets, sizeof(struct kv_secrets));
             free(directory->users[i]);
         }
     }
@@ -447,8 +494,7 @@ void kv_directory_release(struct kv_directory *directory)
         free(directory->roles);
     }
     free(directory->users);
-    free(directory->by_name);
-    free(directory->by_identity);
+    free(directory->slots);
     free(directory->quotas);
     free(directory->prefixes);
     free(directory->reach);

@@ -6,9 +6,11 @@
 
 #include "common/limits.h"
 #include "proto/kv.pb-c.h"
+#include "server/machine/access/secrets.h"
 #include "server/net/auth/directory_state.h"
 
 struct kv_directory_roles;
+struct kv_directory_slot;
 struct kv_machine;
 struct kv_prefix_set;
 struct kv_rights;
@@ -16,9 +18,8 @@ struct kv_rights;
 /* Directories share the entry of a user that has not changed. */
 struct kv_directory_user {
     uint64_t id;
-    uint64_t identity;
+    uint64_t identity; /* its own; a password or key may have another */
     const char *name;
-    const char *verifier;    /* "": no password */
     const char *redis_rules; /* as in kv.proto */
     bool enabled;
     bool by_certificate;
@@ -28,6 +29,7 @@ struct kv_directory_user {
     /* UserLimits of kv.proto; 0: no limit. */
     uint64_t requests_per_s, bytes_per_s, leases, watches, work, work_per_s;
     struct kv_user_state *state;
+    struct kv_secrets secrets;
     /* The rest belongs to directory.c. */
     atomic_size_t references;
     struct kv_slice record; /* the packed User */
@@ -64,8 +66,8 @@ struct kv_directory {
     atomic_size_t references;
     uint64_t users_revision;
     uint64_t roles_hash;
-    struct kv_directory_roles *roles;                  /* NULL in the first directory */
-    struct kv_directory_user **by_name, **by_identity; /* open addressing */
+    struct kv_directory_roles *roles; /* NULL in the first directory */
+    struct kv_directory_slot *slots;  /* by names, identities and ids of keys; open addressing */
     size_t slot_mask;
     uint8_t *prefixes;
 };
@@ -93,6 +95,9 @@ const struct kv_directory_user *kv_directory_find(const struct kv_directory *dir
 /* Finds the enabled user that has this identity now. */
 const struct kv_directory_user *kv_directory_identify(const struct kv_directory *directory,
                                                       uint64_t identity);
+/* Finds the stored access key with this id, of an enabled user. */
+const struct kv_secrets_key *kv_directory_find_key(const struct kv_directory *directory,
+                                                   struct kv_slice id);
 /* Finds the quota with the longest prefix of the key. Its parents cover the key, too. */
 const struct kv_directory_quota *kv_directory_quota_of(const struct kv_directory *directory,
                                                        struct kv_slice key);

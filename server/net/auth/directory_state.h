@@ -4,6 +4,7 @@
 #ifndef KV_NET_DIRECTORY_STATE_H
 #define KV_NET_DIRECTORY_STATE_H
 
+#include "common/limits.h"
 #include "server/net/usage/usage_state.h"
 #include "tls/crypto.h"
 
@@ -11,9 +12,11 @@
 
 struct kv_user_state {
     atomic_size_t references;
-    /* The last correct password, under the lock of struct kv_logins. */
-    uint64_t remembered_identity; /* 0: none */
-    uint8_t remembered[KV_SHA256_BYTES];
+    /* Passwords that were correct, under the lock of struct kv_logins. */
+    struct kv_remembered {
+        uint64_t identity; /* 0: none */
+        uint8_t hmac[KV_SHA256_BYTES];
+    } remembered[KV_USER_PASSWORDS_MAX];
     struct kv_usage_state usage;
 };
 

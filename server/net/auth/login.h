@@ -9,6 +9,7 @@
 #include "common/list.h"
 #include "proto/needs.h"
 #include "server/net/auth/logins.h"
+#include "server/net/auth/new_passwords.h"
 
 #include <uv.h>
 
@@ -71,7 +72,6 @@ struct kv_credentials {
     enum kv_login_way way;
     struct kv_slice user;   /* with a password */
     struct kv_slice secret; /* password, token or key */
-    bool only_checks;       /* the connection keeps its login in either case */
 };
 
 /* Borrowed for the call of a kv_login_fn. */
@@ -82,7 +82,7 @@ struct kv_login_outcome {
     const char *message;
     const char *token; /* of a login; "": none */
     uint64_t token_ttl_ms;
-    const char *verifier; /* of kv_login_hash() */
+    const struct kv_new_passwords *passwords; /* of kv_login_hash() */
 };
 
 /* Called once, from the loop, unless the connection ends first. It may begin another attempt. After
@@ -96,13 +96,20 @@ int kv_login_begin(struct kv_conn *conn,
                    const struct kv_credentials *credentials,
                    kv_login_fn done,
                    struct kv_error *ret_error) KV_MUST_CHECK;
-/* Begins to hash the password or password_sha256 of a valid UserSet, which it copies. The protocol
- * then submits the request with outcome->verifier in its place. Errors of kv_login_check();
- * KV_PERMISSION: the user may not set this password; KV_BUSY. Then `done` is not called. */
+/* Begins to hash the passwords of a valid UserSet, which it copies. A password that the user has
+ * gets its stored verifier. The protocol then calls kv_login_put_hashes(), and submits the request.
+ * Errors of kv_login_check(); KV_PERMISSION: the user may not set this password; KV_BUSY. Then
+ * `done` is not called. */
 int kv_login_hash(struct kv_conn *conn,
                   const Kv__UserSet *set,
                   kv_login_fn done,
                   struct kv_error *ret_error) KV_MUST_CHECK;
+/* In `done` of kv_login_hash(): puts the verifiers into the same UserSet, as copies in the arena.
+ * Errors of the outcome, and of kv_new_passwords_put(). */
+int kv_login_put_hashes(const struct kv_login_outcome *outcome,
+                        struct kv_arena *arena,
+                        Kv__UserSet *set,
+                        struct kv_error *ret_error) KV_MUST_CHECK;
 
 /* --- for conn.c and thread.c --- */
 /* Takes the newest directory, and the newest table of a shard. */

@@ -1,9 +1,8 @@
 /* A login from its credentials to its outcome: the barrier, the directory, the hash, the delay of a
- * refusal. A new password takes the same way, but for the barrier. */
+ * refusal. The passwords of a UserSet take the same way, but for the delay. */
 #include "common/assert.h"
 #include "proto/bytes.h"
 #include "server/net/auth/access_key.h"
-#include "server/net/auth/password.h"
 #include "server/net/auth/token.h"
 #include "server/net/net_internal.h"
 
@@ -22,15 +21,14 @@ struct kv_login_attempt {
     enum kv_logins_queue queue;
     int place; /* in that queue; below 0: none */
     enum kv_login_way way;
-    bool only_checks;
     char name[KV_USER_NAME_BYTES_MAX + 1];
     uint8_t secret[KV_TOKEN_BYTES]; /* of a password: its SHA-256 */
     size_t secret_size;
     bool may_be_stale; /* the directory may lack acknowledged changes */
     uint64_t identity; /* that the credentials claim; 0: no user can have them */
     int64_t token_expires_ms;
-    struct kv_user_state *state; /* held; may be NULL */
-    char verifier[KV_VERIFIER_BYTES_MAX + 1];
+    struct kv_user_state *state;       /* held; may be NULL */
+    struct kv_new_passwords passwords; /* a login uses only `stored` */
     int status;
     struct kv_crypto_job job;
     bool is_hashing;
@@ -115,7 +113,7 @@ static void record(const struct kv_login_attempt *attempt, int status)
 static void finish(struct kv_login_attempt *attempt)
 {
     struct kv_conn *conn = attempt->conn;
-    struct kv_login_outcome outcome = {.status = attempt->status, .token = "", .verifier = ""};
+    struct kv_login_outcome outcome = {.status = attempt->status, .token = ""};
     char token[KV_TOKEN_BYTES + 1];
 
     if (outcome.status == KV_UNAUTHENTICATED && attempt->may_be_stale) {
@@ -127,8 +125,8 @@ static void finish(struct kv_login_attempt *attempt)
     record(attempt, outcome.status);
     conn->login.attempt = NULL;
     if (outcome.status == 0 && attempt->queue == KV_QUEUE_NEW_PASSWORDS) {
-        outcome.verifier = attempt->verifier;
-    } else if (outcome.status == 0 && !attempt->only_checks) {
+        outcome.passwords = &attempt->passwords;
+    } else if (outcome.status == 0 && attempt->way != KV_LOGIN_BY_ACCESS_KEY) {
         conn->login = (struct kv_conn_login){.way = attempt->way, .identity = attempt->identity};
         give_token(attempt, token, &outcome);
     }
@@ -194,23 +192,55 @@ static void conclude(struct kv_login_attempt *attempt, int status)
 
 /* ---------------------------------------------------------------- the password thread */
 
+/* found: the place of the attempt's password, or an error. */
+static int take_password(struct kv_login_attempt *attempt, int found)
+{
+    attempt->identity = found < 0 ? 0 : attempt->passwords.stored.passwords[found].identity;
+    return found < 0 ? found : 0;
+}
+
+static int hash_new_passwords(struct kv_login_attempt *attempt)
+{
+    struct kv_secrets known = attempt->passwords.stored;
+    struct kv_user_state *state = attempt->state;
+    int found = 0;
+
+    for (size_t i = 0; i < attempt->passwords.n; i++) {
+        struct kv_new_password *one = &attempt->passwords.all[i];
+
+        found = one->verifier[0]
+                    ? KV_UNAUTHENTICATED
+                    : kv_logins_verify(attempt->logins, state, &known, one->sha256, one->verifier);
+        if (found >= 0) {
+            memcpy(one->verifier, known.passwords[found].verifier, sizeof one->verifier);
+        } else if (found != KV_UNAUTHENTICATED) {
+            break;
+        } else if (known.n_passwords == 0) {
+            /* The next passwords get the salt of this one, which has no identity to remember. */
+            memcpy(
+                known.passwords[known.n_passwords++].verifier, one->verifier, sizeof one->verifier);
+            state = NULL;
+        }
+    }
+    kv_crypto_cleanse(&known, sizeof known);
+    return found >= 0 || found == KV_UNAUTHENTICATED ? 0 : found;
+}
+
 static void run_hash(struct kv_crypto_job *job)
 {
     struct kv_login_attempt *attempt = job->arg;
 
     if (attempt->queue == KV_QUEUE_NEW_PASSWORDS) {
-        attempt->status = kv_password_hash(attempt->secret, attempt->verifier);
+        attempt->status = hash_new_passwords(attempt);
         return;
     }
     /* The connections of a pool log in together: the first one pays for all. */
-    if (kv_logins_remembers(attempt->logins, attempt->state, attempt->identity, attempt->secret)) {
-        attempt->status = 0;
-        return;
-    }
-    attempt->status = kv_password_verify(attempt->secret, attempt->verifier);
-    if (attempt->status == 0) {
-        kv_logins_remember(attempt->logins, attempt->state, attempt->identity, attempt->secret);
-    }
+    attempt->status = take_password(attempt,
+                                    kv_logins_verify(attempt->logins,
+                                                     attempt->state,
+                                                     &attempt->passwords.stored,
+                                                     attempt->secret,
+                                                     attempt->passwords.all[0].verifier));
 }
 
 static void on_hashed(struct kv_crypto_job *job)
@@ -255,20 +285,41 @@ static int submit_hash(struct kv_login_attempt *attempt)
 
 /* ---------------------------------------------------------------- the decision */
 
+static void take_secrets(struct kv_login_attempt *attempt, const struct kv_directory_user *user)
+{
+    attempt->state = kv_user_state_hold(user->state);
+    attempt->passwords.stored = user->secrets;
+}
+
 /* An unknown or disabled user costs the same hash, so the time does not show the names. */
 static void check_password(struct kv_login_attempt *attempt, const struct kv_directory *directory)
 {
     const struct kv_directory_user *user =
         kv_directory_find(directory, kv_slice_str(attempt->name));
+    int found;
 
     if (user && user->enabled) {
-        attempt->identity = user->identity;
-        attempt->state = kv_user_state_hold(user->state);
-        (void)snprintf(attempt->verifier, sizeof attempt->verifier, "%s", user->verifier);
+        take_secrets(attempt, user);
     }
-    if (kv_logins_remembers(attempt->logins, attempt->state, attempt->identity, attempt->secret)) {
+    found = kv_logins_recall(
+        attempt->logins, attempt->state, &attempt->passwords.stored, attempt->secret);
+    if (take_password(attempt, found) == 0) {
         conclude(attempt, 0);
     } else if (submit_hash(attempt) != 0) {
+        conclude(attempt, KV_BUSY);
+    }
+}
+
+static void begin_hashes(struct kv_login_attempt *attempt, const struct kv_directory *directory)
+{
+    const struct kv_directory_user *user =
+        kv_directory_find(directory, kv_slice_str(attempt->name));
+
+    if (user) {
+        take_secrets(attempt, user);
+    }
+    attempt->passwords.machine_version = directory->machine_version;
+    if (submit_hash(attempt) != 0) {
         conclude(attempt, KV_BUSY);
     }
 }
@@ -317,6 +368,10 @@ static void decide(struct kv_login_attempt *attempt)
 {
     const struct kv_directory *directory = attempt->conn->thread->login.directory;
 
+    if (attempt->queue == KV_QUEUE_NEW_PASSWORDS) {
+        begin_hashes(attempt, directory);
+        return;
+    }
     attempt->may_be_stale =
         attempt->way != KV_LOGIN_BY_ADMIN_KEY && (attempt->may_be_stale || directory->is_closed);
     switch (attempt->way) {
@@ -439,7 +494,6 @@ static int copy_credentials(struct kv_login_attempt *attempt,
     const struct kv_slice secret = credentials->secret;
 
     attempt->way = credentials->way;
-    attempt->only_checks = credentials->only_checks || attempt->way == KV_LOGIN_BY_ACCESS_KEY;
     if (name.size > 0 && name.size < sizeof attempt->name && !memchr(name.data, 0, name.size)) {
         memcpy(attempt->name, name.data, name.size);
     }
@@ -483,7 +537,7 @@ static int check_may_set(struct kv_conn *conn, const Kv__UserSet *set, struct kv
     const int status = kv_login_check(conn, ret_error);
 
     if (status != 0 || !user || conn->thread->login.directory->mode != KV__AUTH_MODE__AUTH_ON ||
-        user->is_root || (user->verifier[0] && strcmp(user->name, set->name) == 0)) {
+        user->is_root || (user->secrets.n_passwords > 0 && strcmp(user->name, set->name) == 0)) {
         return status;
     }
     return kv_error_set(
@@ -499,7 +553,7 @@ int kv_login_hash(struct kv_conn *conn,
                   struct kv_error *ret_error)
 {
     struct kv_login_attempt *attempt;
-    int status = check_may_set(conn, set, ret_error);
+    const int status = check_may_set(conn, set, ret_error);
 
     if (status != 0) {
         Kv__Request request = KV__REQUEST__INIT;
@@ -510,23 +564,28 @@ int kv_login_hash(struct kv_conn *conn,
         return status;
     }
     attempt = new_attempt(conn, KV_QUEUE_NEW_PASSWORDS, done);
-    if (!attempt) {
+    if (!attempt || kv_new_passwords_read(set, &attempt->passwords) != 0 ||
+        (!conn->protocol->skips_barrier && submit_barrier(conn) != 0)) {
+        if (attempt) {
+            free_attempt(attempt);
+        }
         return kv_error_set(ret_error, KV_BUSY, "the server has no memory for a password");
     }
-    if (set->secret_case == KV__USER_SET__SECRET_PASSWORD) {
-        status = kv_crypto_sha256(kv_slice_of_proto(set->password), attempt->secret);
-    } else {
-        KV_ASSERT(set->secret_case == KV__USER_SET__SECRET_PASSWORD_SHA256 &&
-                  set->password_sha256.len == KV_SHA256_BYTES);
-        memcpy(attempt->secret, set->password_sha256.data, KV_SHA256_BYTES);
-    }
-    if (status != 0 || submit_hash(attempt) != 0) {
-        status = kv_error_set(ret_error, KV_BUSY, "%s", message_of(attempt, KV_BUSY));
-        free_attempt(attempt);
-        return status;
-    }
+    (void)snprintf(attempt->name, sizeof attempt->name, "%s", set->name);
     conn->login.attempt = attempt;
+    if (conn->protocol->skips_barrier) {
+        decide(attempt);
+    }
     return 0;
+}
+
+int kv_login_put_hashes(const struct kv_login_outcome *outcome,
+                        struct kv_arena *arena,
+                        Kv__UserSet *set,
+                        struct kv_error *ret_error)
+{
+    return outcome->status == 0 ? kv_new_passwords_put(outcome->passwords, arena, set, ret_error)
+                                : kv_error_set(ret_error, outcome->status, "%s", outcome->message);
 }
 
 /* ---------------------------------------------------------------- connections and threads */

@@ -2,6 +2,7 @@
 
 #include "common/text/open_to.h"
 #include "raft/io/crypto_pool.h"
+#include "server/net/auth/password.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -130,37 +131,59 @@ static bool sign(const struct kv_logins *logins, const uint8_t *sha256, uint8_t 
                           ret_hmac) == 0;
 }
 
-void kv_logins_remember(struct kv_logins *logins,
-                        struct kv_user_state *state,
-                        uint64_t identity,
-                        const uint8_t sha256[KV_SHA256_BYTES])
+static void remember(struct kv_logins *logins,
+                     struct kv_remembered *place,
+                     uint64_t identity,
+                     const uint8_t sha256[KV_SHA256_BYTES])
 {
-    uint8_t hmac[KV_SHA256_BYTES];
+    struct kv_remembered password = {.identity = identity};
 
-    if (sign(logins, sha256, hmac)) {
+    if (sign(logins, sha256, password.hmac)) {
         uv_mutex_lock(&logins->lock);
-        state->remembered_identity = identity;
-        memcpy(state->remembered, hmac, sizeof hmac);
+        *place = password;
         uv_mutex_unlock(&logins->lock);
     }
 }
 
-bool kv_logins_remembers(struct kv_logins *logins,
-                         const struct kv_user_state *state,
-                         uint64_t identity,
-                         const uint8_t sha256[KV_SHA256_BYTES])
+int kv_logins_recall(struct kv_logins *logins,
+                     const struct kv_user_state *state,
+                     const struct kv_secrets *secrets,
+                     const uint8_t sha256[KV_SHA256_BYTES])
 {
     uint8_t hmac[KV_SHA256_BYTES];
-    bool is_same;
+    int found = KV_UNAUTHENTICATED;
 
     if (!sign(logins, sha256, hmac) || !state) {
-        return false;
+        return found;
     }
     uv_mutex_lock(&logins->lock);
-    is_same = state->remembered_identity == identity &&
-              kv_crypto_equal(state->remembered, hmac, sizeof hmac);
+    for (size_t i = 0; i < KV_USER_PASSWORDS_MAX; i++) {
+        const struct kv_remembered *remembered = &state->remembered[i];
+        const bool is_same = kv_crypto_equal(remembered->hmac, hmac, sizeof hmac);
+
+        for (size_t j = 0; j < secrets->n_passwords && is_same; j++) {
+            found = remembered->identity == secrets->passwords[j].identity ? (int)j : found;
+        }
+    }
     uv_mutex_unlock(&logins->lock);
-    return is_same;
+    return found;
+}
+
+int kv_logins_verify(struct kv_logins *logins,
+                     struct kv_user_state *state,
+                     const struct kv_secrets *secrets,
+                     const uint8_t sha256[KV_SHA256_BYTES],
+                     char ret_verifier[KV_VERIFIER_BYTES_MAX + 1])
+{
+    int found = kv_logins_recall(logins, state, secrets, sha256);
+
+    if (found < 0) {
+        found = kv_password_find(sha256, secrets, ret_verifier);
+        if (found >= 0 && state) {
+            remember(logins, &state->remembered[found], secrets->passwords[found].identity, sha256);
+        }
+    }
+    return found;
 }
 
 int kv_logins_enter(struct kv_logins *logins, enum kv_logins_queue queue, const char *address)

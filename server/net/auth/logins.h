@@ -34,17 +34,22 @@ int64_t kv_logins_time_ms(const struct kv_logins *logins);
 /* Returns KV_ADMIN_KEY_BYTES, which are new at each start. */
 const uint8_t *kv_logins_admin_key(const struct kv_logins *logins);
 
-/* A correct password is remembered as its HMAC by a key of this process, until the user's identity
- * changes. So only the first login costs a hash. */
-void kv_logins_remember(struct kv_logins *logins,
-                        struct kv_user_state *state,
-                        uint64_t identity,
-                        const uint8_t sha256[KV_SHA256_BYTES]);
-/* state may be NULL. */
-bool kv_logins_remembers(struct kv_logins *logins,
-                         const struct kv_user_state *state,
-                         uint64_t identity,
-                         const uint8_t sha256[KV_SHA256_BYTES]);
+/* Finds a password among a user's secrets, and returns its place. A correct password is remembered
+ * in `state`, as its HMAC by a key of this process, while its identity lasts. So only its first use
+ * costs a hash. state: NULL for a user that does not exist. KV_UNAUTHENTICATED: it is not
+ * remembered. */
+int kv_logins_recall(struct kv_logins *logins,
+                     const struct kv_user_state *state,
+                     const struct kv_secrets *secrets,
+                     const uint8_t sha256[KV_SHA256_BYTES]) KV_MUST_CHECK;
+/* The same, but it hashes a password that is not remembered, also for a user without one. On the
+ * password thread. KV_UNAUTHENTICATED: the user lacks this password, and ret_verifier is one for it
+ * with the user's salt. KV_NO_MEMORY, KV_INTERNAL. */
+int kv_logins_verify(struct kv_logins *logins,
+                     struct kv_user_state *state,
+                     const struct kv_secrets *secrets,
+                     const uint8_t sha256[KV_SHA256_BYTES],
+                     char ret_verifier[KV_VERIFIER_BYTES_MAX + 1]) KV_MUST_CHECK;
 
 /* Each queue has KV_LOGINS_WAITING_MAX places, of which one host gets half. */
 enum kv_logins_queue { KV_QUEUE_LOGINS, KV_QUEUE_NEW_PASSWORDS, KV_LOGINS_QUEUES };

@@ -1,6 +1,7 @@
 #include "server/net/auth/password.h"
 
 #include "common/format.h"
+#include "common/text/base64.h"
 
 #include <argon2.h>
 #include <string.h>
@@ -30,27 +31,6 @@ int kv_password_hash(const uint8_t sha256[KV_SHA256_BYTES],
     const int status = kv_crypto_random(salt, sizeof salt);
 
     return status == 0 ? hash_with(sha256, salt, ret_verifier) : status;
-}
-
-int kv_password_verify(const uint8_t sha256[KV_SHA256_BYTES], const char *verifier)
-{
-    static const uint8_t salt[SALT_BYTES];
-    char unused[KV_VERIFIER_BYTES_MAX + 1];
-    int status;
-
-    if (verifier[0] == '\0') {
-        status = hash_with(sha256, salt, unused);
-        kv_crypto_cleanse(unused, sizeof unused);
-        return status == 0 ? KV_UNAUTHENTICATED : status;
-    }
-    switch (argon2id_verify(verifier, sha256, KV_SHA256_BYTES)) {
-    case ARGON2_OK:
-        return 0;
-    case ARGON2_MEMORY_ALLOCATION_ERROR:
-        return KV_NO_MEMORY;
-    default:
-        return KV_UNAUTHENTICATED;
-    }
 }
 
 /* Skips a "$" and so many bytes in base64 without padding. */
@@ -83,4 +63,46 @@ bool kv_password_is_own(const char *verifier)
     verifier += strlen(head);
     return skip_field(&verifier, SALT_BYTES) && skip_field(&verifier, HASH_BYTES) &&
            *verifier == '\0';
+}
+
+/* False: the verifier is not one of kvd. */
+static bool read_salt(const char *verifier, uint8_t ret_salt[SALT_BYTES])
+{
+    enum { DIGITS = (4 * SALT_BYTES + 2) / 3 };
+    size_t size;
+
+    return kv_password_is_own(verifier) &&
+           kv_base64_decode(kv_slice_of(strrchr(verifier, '$') - DIGITS, DIGITS),
+                            KV_BASE64_ANY,
+                            ret_salt,
+                            &size);
+}
+
+int kv_password_find(const uint8_t sha256[KV_SHA256_BYTES],
+                     const struct kv_secrets *secrets,
+                     char ret_verifier[KV_VERIFIER_BYTES_MAX + 1])
+{
+    uint8_t used_salt[SALT_BYTES];
+    bool is_hashed = false;
+    int status = 0;
+
+    /* Salts differ when two nodes have added a first password at the same time. */
+    for (size_t i = 0; i < secrets->n_passwords && status == 0; i++) {
+        const char *verifier = secrets->passwords[i].verifier;
+        uint8_t salt[SALT_BYTES];
+
+        if (!read_salt(verifier, salt)) {
+            continue;
+        }
+        if (!is_hashed || memcmp(salt, used_salt, sizeof salt) != 0) {
+            status = hash_with(sha256, salt, ret_verifier);
+            memcpy(used_salt, salt, sizeof salt);
+            is_hashed = true;
+        }
+        if (status == 0 && kv_crypto_equal(verifier, ret_verifier, strlen(verifier))) {
+            return (int)i;
+        }
+    }
+    status = is_hashed ? status : kv_password_hash(sha256, ret_verifier);
+    return status ? status : KV_UNAUTHENTICATED;
 }

@@ -335,9 +335,7 @@ static int try_submit(struct submission *submission, const Kv__Request *request)
 
 static bool has_password(const Kv__Request *request)
 {
-    return request->command_case == KV__REQUEST__COMMAND_LOGIN ||
-           (request->command_case == KV__REQUEST__COMMAND_USER_SET &&
-            kv_command_has_password(request));
+    return request->command_case == KV__REQUEST__COMMAND_LOGIN || kv_command_has_password(request);
 }
 
 static void
@@ -480,11 +478,11 @@ static void on_login(struct kv_conn *conn, const struct kv_login_outcome *outcom
 /* Overwrites the copy that unpack() has made. */
 static void cleanse_password(const Kv__Request *request)
 {
-    const ProtobufCBinaryData password = request->command_case == KV__REQUEST__COMMAND_LOGIN
-                                             ? request->login->password
-                                             : request->user_set->password;
-
-    kv_crypto_cleanse(password.data, password.len);
+    if (request->command_case == KV__REQUEST__COMMAND_LOGIN) {
+        kv_decode_cleanse_login(request->login);
+    } else {
+        kv_new_passwords_cleanse(request->user_set);
+    }
 }
 
 /* Replaces the first delayed command by one that has the verifier in place of the password. */
@@ -495,22 +493,23 @@ static void on_hashed(struct kv_conn *conn, const struct kv_login_outcome *outco
     struct kv_rpc *rpc = command->rpc;
     Kv__Request *request;
     struct kv_error error;
+    int status;
 
     kv_rpc_enter(rpc);
-    request = outcome->status == 0 ? unpack(command) : NULL;
+    request = unpack(command);
     if (request) {
-        struct kv_rpc_command *hashed;
-
         cleanse_password(request);
-        request->user_set->secret_case = KV__USER_SET__SECRET_VERIFIER;
-        request->user_set->verifier = (char *)(uintptr_t)outcome->verifier;
-        hashed = pack_command(rpc, command->tag, ORDINARY, request);
+    }
+    status = request ? kv_login_put_hashes(outcome, rpc->call.scratch, request->user_set, &error)
+                     : lack_memory(&error);
+    if (status == 0) {
+        struct kv_rpc_command *hashed = pack_command(rpc, command->tag, ORDINARY, request);
+
         hashed->next = command->next;
         calls->delayed.first = hashed;
         calls->delayed.last = hashed->next ? calls->delayed.last : hashed;
         free_command(command);
     } else {
-        error.status = lack_memory(&error);
         refuse_first(calls, &error);
     }
     kv_rpc_leave(rpc);

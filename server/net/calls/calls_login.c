@@ -192,16 +192,16 @@ void kv_rpc_identify_signer(struct kv_rpc *rpc, struct kv_slice key_id)
 void kv_rpc_verify(struct kv_rpc *rpc)
 {
     struct kv_conn *conn = rpc->calls->conn;
+    const uint64_t identity = rpc->claimed_identity;
     /* The key may have ended while the body arrived. */
     const struct kv_directory_user *user =
-        kv_directory_identify(conn->thread->login.directory, rpc->claimed_identity);
+        kv_directory_identify(conn->thread->login.directory, identity);
     struct kv_error error;
-    const int status =
-        user ? rpc->ops->verify(rpc->owner, user->identity, &error) : KV_UNAUTHENTICATED;
+    const int status = user ? rpc->ops->verify(rpc->owner, identity, &error) : KV_UNAUTHENTICATED;
 
     kv_rpc_drop_claim(rpc);
     if (status == 0) {
-        take_identity(rpc, user->identity);
+        take_identity(rpc, identity);
     } else {
         kv_usage_login(conn,
                        user ? user->name : KV_AUDIT_UNKNOWN_USER,

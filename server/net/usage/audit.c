@@ -295,18 +295,35 @@ static void add_grant_change(struct lines *lines, const Kv__GrantChange *change)
     add_grants(lines, "grant", change->grant, change->n_grant);
 }
 
-static void add_roles(struct lines *lines, const char *field, char *const *roles, size_t n)
+static void add_texts(struct lines *lines, const char *field, char *const *texts, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
-        add_quoted(next_part(lines), field, kv_slice_str(roles[i]), TEXT_BYTES);
+        add_quoted(next_part(lines), field, kv_slice_str(texts[i]), TEXT_BYTES);
+    }
+}
+
+static void add_passwords(struct text *text, const Kv__UserSet *set)
+{
+    if (set->secret_case > KV__USER_SET__SECRET_NO_PASSWORD || set->n_add_passwords > 0) {
+        add(text, " password=new");
+    }
+    if (set->n_remove_passwords > 0) {
+        add(text, " remove_passwords=%zu", set->n_remove_passwords);
+    }
+    if (set->n_add_passwords > 0) {
+        add(text, " add_passwords=%zu", set->n_add_passwords);
     }
 }
 
 static void add_user_parts(struct lines *lines, const Kv__UserSet *set)
 {
-    add_roles(lines, "remove_role", set->remove_roles, set->n_remove_roles);
-    add_roles(lines, "add_role", set->add_roles, set->n_add_roles);
+    add_texts(lines, "remove_role", set->remove_roles, set->n_remove_roles);
+    add_texts(lines, "add_role", set->add_roles, set->n_add_roles);
     add_grant_change(lines, set->grants);
+    add_texts(lines, "remove_access_key", set->remove_access_keys, set->n_remove_access_keys);
+    for (size_t i = 0; i < set->n_add_access_keys; i++) {
+        add_texts(lines, "add_access_key", &set->add_access_keys[i]->id, 1);
+    }
     if (set->set_redis_rules_case) {
         struct kv_slice rest = kv_slice_str(set->redis_rules);
 
@@ -404,9 +421,8 @@ static void add_privileged(struct lines *lines, const Kv__Request *request)
 
     /* Each command is a pointer at this place. */
     add_arguments(text, &request->put->base);
-    if (request->command_case == KV__REQUEST__COMMAND_USER_SET &&
-        request->user_set->secret_case > KV__USER_SET__SECRET_NO_PASSWORD) {
-        add(text, " password=new");
+    if (request->command_case == KV__REQUEST__COMMAND_USER_SET) {
+        add_passwords(text, request->user_set);
     }
     lines->head_size = text->size;
     switch (request->command_case) {

@@ -267,7 +267,7 @@ def test_commands_need_the_rights_that_redis_needs(root, reference):
 
 @pytest.mark.parametrize("modifiers, reason", [
     ("~a*b", "a prefix"), ("~a?", "a prefix"), ("&[ab]", "a prefix"), ("(~a", "no selectors"),
-    ("nopass", "only the user default"), (">hunter2 >hunter3", "one password"),
+    ("nopass", "only the user default"), (">hunter2 >hunter3 >hunter4", "two passwords"),
     ("hunter2", "Syntax error"), ("#hunter2", "64 characters"), ("<hunter2", "does not exist"),
     ("+nothing", "Unknown command"), ("+get|a", "Unknown command"), ("allkeys ~a", "after the *"),
     (" ".join(f"~{i}" for i in range(17)), "into a role"), ("+role:nothing", "no role nothing"),
@@ -281,7 +281,8 @@ def test_a_refused_modifier_changes_nothing(root, modifiers, reason):
 def test_a_password_is_changed_in_one_command(node, root, user):
     client = user("~* +@all")
     old, new = f"{client.name}-secret", hashlib.sha256(b"new").hexdigest()
-    assert b"one password" in say(root, f"ACL SETUSER {client.name} >new")
+    assert b"two passwords" in say(root, f"ACL SETUSER {client.name} >new >newer")
+    assert b"modifier 2: The password you" in say(root, f"ACL SETUSER {client.name} >new <wrong")
     assert say(root, f"ACL SETUSER {client.name} >{old}") == OK
     assert say(client, "GET a") == b"$-1\r\n"
     assert say(root, f"ACL SETUSER {client.name} #{new} <{old}") == OK

@@ -377,6 +377,22 @@ int kv_access_check_lease(struct kv_machine *machine,
     return status < 0 ? status : 0;
 }
 
+/* The secret of a stored access key is in these answers as it is, and outlasts `auth on`. */
+static int check_reads_keys(const struct check *check)
+{
+    const bool reads_keys = check->command == KV__REQUEST__COMMAND_BACKUP ||
+                            check->command == KV__REQUEST__COMMAND_BACKUP_RESUME ||
+                            check->command == KV__REQUEST__COMMAND_LOG_READ;
+
+    if (!reads_keys || check->machine->users.n_access_keys == 0 || check->caller->is_root) {
+        return 0;
+    }
+    return kv_error_set(check->ret_error,
+                        KV_PERMISSION,
+                        "a backup contains stored access keys, so it needs a login with the role "
+                        "root, also while users are not on: kvctl --user root, or --local");
+}
+
 int kv_machine_check_request(struct kv_machine *machine,
                              const Kv__Request *request,
                              struct kv_error *ret_error)
@@ -387,6 +403,7 @@ int kv_machine_check_request(struct kv_machine *machine,
 
     kv_caller_open(machine, request->identity, &caller);
     status = check_request(&check, request, check_need);
+    status = status ? status : check_reads_keys(&check);
     kv_caller_close(&caller);
     return status;
 }

@@ -199,10 +199,12 @@ union undrawn {
 
 static const ProtobufCMessage *command_of(const Kv__Request *request, union undrawn *copy)
 {
-    if (request->command_case == KV__REQUEST__COMMAND_USER_SET &&
-        request->user_set->secret_case == KV__USER_SET__SECRET_VERIFIER) {
+    if (request->command_case == KV__REQUEST__COMMAND_USER_SET) {
         copy->user_set = *request->user_set;
-        copy->user_set.verifier = (char *)(uintptr_t)protobuf_c_empty_string;
+        copy->user_set.n_remove_passwords = copy->user_set.n_add_passwords = 0;
+        if (copy->user_set.secret_case == KV__USER_SET__SECRET_VERIFIER) {
+            copy->user_set.verifier = (char *)(uintptr_t)protobuf_c_empty_string;
+        }
         return &copy->user_set.base;
     }
     if (request->command_case == KV__REQUEST__COMMAND_AUTH_SET) {

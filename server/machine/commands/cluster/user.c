@@ -4,34 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum { SHA256_BYTES = 32 };
-
 /* ---------------------------------------------------------------- without the state */
-
-static int check_secret(const Kv__UserSet *set, struct kv_error *ret_error)
-{
-    switch (set->secret_case) {
-    case KV__USER_SET__SECRET_PASSWORD:
-        return set->password.len > 0 && set->password.len <= KV_PASSWORD_BYTES_MAX
-                   ? 0
-                   : kv_error_set(ret_error,
-                                  KV_INVALID,
-                                  "a password has 1 to %u bytes",
-                                  KV_PASSWORD_BYTES_MAX);
-    case KV__USER_SET__SECRET_PASSWORD_SHA256:
-        return set->password_sha256.len == SHA256_BYTES
-                   ? 0
-                   : kv_error_set(ret_error, KV_INVALID, "a SHA-256 has %d bytes", SHA256_BYTES);
-    case KV__USER_SET__SECRET_VERIFIER:
-        return set->verifier[0] && strlen(set->verifier) <= KV_VERIFIER_BYTES_MAX
-                   ? 0
-                   : kv_error_set(ret_error, KV_INVALID, "the verifier is malformed");
-    case KV__USER_SET__SECRET_NO_PASSWORD:
-        return set->no_password ? 0 : kv_error_set(ret_error, KV_INVALID, "no_password is false");
-    default:
-        return 0;
-    }
-}
 
 static int check_roles(char *const *roles, size_t n, struct kv_error *ret_error)
 {
@@ -84,7 +57,7 @@ int kv_validate_user_set(const Kv__Request *request,
     const Kv__UserSet *set = request->user_set;
     int status = kv_users_check_name(set->name, "user", ret_error);
 
-    status = status ? status : check_secret(set, ret_error);
+    status = status ? status : kv_secrets_validate(set, ret_error);
     status = status ? status : check_roles(set->add_roles, set->n_add_roles, ret_error);
     status = status ? status : check_roles(set->remove_roles, set->n_remove_roles, ret_error);
     status = status ? status : kv_check_grant_change(set->grants, settings, ret_error);
@@ -186,7 +159,7 @@ struct draft {
     Kv__User user;
     Kv__UserLimits limits;
     char *roles[2 * KV_USER_ROLES_MAX];
-    const char *verifier;
+    struct kv_secrets secrets;
 };
 
 static bool is_named(char *const *names, size_t n, const char *name)
@@ -269,10 +242,6 @@ static void change_fields(const Kv__UserSet *set, struct draft *draft)
     Kv__UserLimits *limits = &draft->limits;
     Kv__User *user = &draft->user;
 
-    if (set->secret_case) {
-        draft->verifier = set->secret_case == KV__USER_SET__SECRET_VERIFIER ? set->verifier : "";
-    }
-    user->has_password = draft->verifier[0] != '\0';
     user->enabled = set->set_enabled_case ? set->enabled != 0 : user->enabled;
     user->by_certificate =
         set->set_by_certificate_case ? set->by_certificate != 0 : user->by_certificate;
@@ -291,7 +260,6 @@ static void begin_draft(const Kv__UserSet *set, const struct kv_user *former, st
     kv__user__init(&draft->user);
     kv__user_limits__init(&draft->limits);
     draft->user.enabled = true;
-    draft->verifier = former ? former->verifier : "";
     if (former) {
         draft->user = *former->record;
         draft->limits = *former->record->limits;
@@ -300,12 +268,131 @@ static void begin_draft(const Kv__UserSet *set, const struct kv_user *former, st
     draft->user.limits = &draft->limits;
 }
 
-static bool
-ends_logins(const Kv__UserSet *set, const struct kv_user *former, const struct draft *draft)
+/* Anybody may act as root while users are not on, and a stored key would outlast that. */
+static int check_new_keys(const struct kv_machine *machine,
+                          const Kv__UserSet *set,
+                          const struct kv_user *former,
+                          struct kv_error *ret_error)
 {
-    return set->logout || strcmp(former->verifier, draft->verifier) != 0 ||
-           (former->record->enabled && !draft->user.enabled) ||
-           (former->record->by_certificate && !draft->user.by_certificate);
+    const struct kv_users *users = &machine->users;
+
+    if (set->n_add_access_keys > 0 && !machine->caller.is_root) {
+        return kv_error_set(ret_error,
+                            KV_PERMISSION,
+                            "a stored access key needs a login with the role root, also while "
+                            "users are not on: kvctl --user root");
+    }
+    for (size_t i = 0; i < set->n_add_access_keys; i++) {
+        const char *id = set->add_access_keys[i]->id;
+
+        for (size_t j = 0; j < users->n; j++) {
+            const struct kv_user *other = users->by_name[j];
+
+            if (other != former && kv_secrets_find_key(&other->secrets, kv_slice_str(id))) {
+                return kv_error_set(ret_error,
+                                    KV_EXISTS,
+                                    "user %s has the access key %s: use a new id",
+                                    other->record->name,
+                                    id);
+            }
+        }
+    }
+    return 0;
+}
+
+static int change_secrets(const struct kv_machine *machine,
+                          const Kv__UserSet *set,
+                          const struct kv_user *former,
+                          struct draft *draft,
+                          struct kv_answer *answer)
+{
+    static const struct kv_secrets none;
+    struct kv_error *error = &answer->refusal.error;
+    int status = check_new_keys(machine, set, former, error);
+
+    status = status ? status
+                    : kv_secrets_change(former ? &former->secrets : &none,
+                                        set,
+                                        &draft->secrets,
+                                        &answer->result.user_set,
+                                        error);
+    if (status != 0) {
+        return status;
+    }
+    draft->user.has_password = draft->secrets.n_passwords > 0;
+    if (!draft->user.has_password && machine->users.mode == KV__AUTH_MODE__AUTH_ON &&
+        !machine->caller.is_root) {
+        return kv_error_set(error,
+                            KV_PERMISSION,
+                            "only the role root may remove a user's last password: add another "
+                            "one first");
+    }
+    return 0;
+}
+
+static bool has_password_with(const struct kv_secrets *secrets, uint64_t identity)
+{
+    for (size_t i = 0; i < secrets->n_passwords; i++) {
+        if (secrets->passwords[i].identity == identity) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Gives a new identity to each way to log in that is new, or whose logins end. The user's own
+ * identity is that of its certificate. A password may share it, as each did before machine version
+ * 13. A new one does so only if it is the user's one way besides keys. */
+static void give_identities(struct kv_machine *machine,
+                            const Kv__UserSet *set,
+                            const struct kv_user *former,
+                            const Kv__UserSetResult *counts,
+                            struct draft *draft)
+{
+    struct kv_users *users = &machine->users;
+    struct kv_secrets *secrets = &draft->secrets;
+    Kv__User *user = &draft->user;
+    const uint64_t own = user->identity;
+    const bool is_disabled = former && former->record->enabled && !user->enabled;
+    const bool replaces_all = set->secret_case && counts->passwords_kept == 0 &&
+                              counts->passwords_added + counts->passwords_removed > 0;
+    const bool ends_logins = !former || set->logout || is_disabled || replaces_all ||
+                             (former->record->by_certificate && !user->by_certificate);
+    const bool shares = secrets->n_passwords == 1 && secrets->passwords[0].identity == 0 &&
+                        (!user->by_certificate || !kv_machine_has(machine, KV_SINCE_ROTATION));
+
+    if (ends_logins || shares ||
+        (has_password_with(&former->secrets, own) && !has_password_with(secrets, own))) {
+        user->identity = kv_users_new_number(users);
+        user->id = former ? user->id : user->identity;
+    }
+    for (size_t i = 0; i < secrets->n_passwords; i++) {
+        uint64_t *identity = &secrets->passwords[i].identity;
+
+        if (shares || (former && *identity == own)) {
+            *identity = user->identity;
+        } else if (*identity == 0 || ends_logins) {
+            *identity = kv_users_new_number(users);
+        }
+    }
+    for (size_t i = 0; i < secrets->n_keys; i++) {
+        if (secrets->keys[i].identity == 0 || is_disabled) {
+            secrets->keys[i].identity = kv_users_new_number(users);
+        }
+    }
+}
+
+static bool
+is_same_record(struct kv_machine *machine, const struct kv_user *former, const Kv__User *user)
+{
+    const size_t size = kv__user__get_packed_size(user);
+    uint8_t *packed;
+
+    if (size != former->stored.size) {
+        return false;
+    }
+    packed = kv_reply_alloc(machine, size);
+    return memcmp(packed, former->stored.packed, kv__user__pack(user, packed)) == 0;
 }
 
 int kv_run_user_set(struct kv_machine *machine,
@@ -315,6 +402,8 @@ int kv_run_user_set(struct kv_machine *machine,
     const Kv__UserSet *set = request->user_set;
     struct kv_users *users = &machine->users;
     const struct kv_user *former = kv_users_find(users, set->name);
+    const bool has_result = kv_machine_has(machine, KV_SINCE_ROTATION);
+    Kv__UserSetResult *result = &answer->result.user_set;
     struct kv_error *error = &answer->refusal.error;
     struct kv_grants grants;
     struct draft draft;
@@ -326,12 +415,14 @@ int kv_run_user_set(struct kv_machine *machine,
     if (set->at_bootstrap && !machine->is_first_entry) {
         return 0;
     }
+    kv__user_set_result__init(result);
     begin_draft(set, former, &draft);
     change_fields(set, &draft);
     grants = (struct kv_grants){draft.user.grants, draft.user.n_grants};
     status = check_user_presence(machine, set->name, set->if_absent, set->if_present, error);
     status = status ? status : change_roles(users, set, &draft, error);
     status = status ? status : kv_change_grants(machine, set->grants, &grants, error);
+    status = status ? status : change_secrets(machine, set, former, &draft, answer);
     draft.user.grants = grants.grants;
     draft.user.n_grants = grants.n;
     status = status ? status : check_root_stays(users, former, &draft.user, error);
@@ -342,12 +433,18 @@ int kv_run_user_set(struct kv_machine *machine,
     if (status != 0) {
         return status;
     }
-    if (!former || ends_logins(set, former, &draft)) {
-        draft.user.identity = kv_users_new_number(users);
-        draft.user.id = former ? draft.user.id : draft.user.identity;
+    result->changed = !has_result || !former || set->logout || result->passwords_added > 0 ||
+                      result->passwords_removed > 0 || result->access_keys_added > 0 ||
+                      result->access_keys_removed > 0 ||
+                      !is_same_record(machine, former, &draft.user);
+    if (!set->dry_run && result->changed) {
+        give_identities(machine, set, former, result, &draft);
+        kv_users_put(users, &draft.user, &draft.secrets);
+        users->revision++;
     }
-    kv_users_put(users, &draft.user, draft.verifier);
-    users->revision++;
+    if (has_result) {
+        KV_ANSWER(answer, USER_SET, user_set, user_set);
+    }
     return 0;
 }
 
@@ -371,16 +468,29 @@ int kv_run_user_delete(struct kv_machine *machine,
     return status;
 }
 
-static Kv__User *
-show_user(struct kv_machine *machine, const struct kv_user *user, bool with_verifier)
+/* What the fields of secrets add to a packed User at most. */
+static size_t secrets_bytes(const struct kv_user *user, enum kv_secrets_shown shown)
 {
-    Kv__User *shown = (Kv__User *)(void *)user->stored.message;
+    enum { ONE_BYTES = 16 + KV_ACCESS_KEY_ID_BYTES };
+    const size_t n = user->secrets.n_passwords + user->secrets.n_keys;
 
-    if (with_verifier) {
-        shown = memcpy(kv_reply_alloc(machine, sizeof *shown), shown, sizeof *shown);
-        shown->verifier = (char *)(uintptr_t)user->verifier;
+    return n * ONE_BYTES + (shown == KV_SHOW_NO_SECRET ? 0 : (n + 1) * KV_VERIFIER_BYTES_MAX);
+}
+
+static Kv__User *
+show_user(struct kv_machine *machine, const struct kv_user *user, enum kv_secrets_shown shown)
+{
+    struct {
+        Kv__User user;
+        struct kv_secrets_messages messages;
+    } *copy = kv_reply_alloc(machine, sizeof *copy);
+
+    copy->user = *user->record;
+    kv_secrets_show(&user->secrets, shown, &copy->messages, &copy->user);
+    if (shown != KV_SHOW_NO_SECRET) {
+        copy->user.verifier = (char *)(uintptr_t)user->secrets.passwords[0].verifier;
     }
-    return shown;
+    return &copy->user;
 }
 
 int kv_run_user_list(struct kv_machine *machine,
@@ -394,7 +504,9 @@ int kv_run_user_list(struct kv_machine *machine,
     Kv__UserListResult *result = &answer->result.user_list;
     size_t at = kv_users_place(users, is_one ? list->name : list->cursor);
     const size_t end = is_one ? at + 1 : users->n;
-    const size_t more_bytes = list->with_verifiers ? KV_VERIFIER_BYTES_MAX : 0;
+    const enum kv_secrets_shown shown = !list->with_verifiers     ? KV_SHOW_NO_SECRET
+                                        : machine->caller.is_root ? KV_SHOW_ALL_SECRETS
+                                                                  : KV_SHOW_VERIFIERS;
     const int status =
         is_one ? check_user_presence(machine, list->name, false, true, &answer->refusal.error) : 0;
 
@@ -409,10 +521,13 @@ int kv_run_user_list(struct kv_machine *machine,
     at += !is_one && kv_users_find(users, list->cursor);
     kv__user_list_result__init(result);
     result->users = kv_reply_alloc(machine, (end - at) * sizeof(void *));
-    for (; at < end && kv_list_has_room(&room, users->by_name[at]->stored.size + more_bytes);
-         at++) {
-        result->users[result->n_users++] =
-            show_user(machine, users->by_name[at], list->with_verifiers);
+    for (; at < end; at++) {
+        const struct kv_user *user = users->by_name[at];
+
+        if (!kv_list_has_room(&room, user->stored.size + secrets_bytes(user, shown))) {
+            break;
+        }
+        result->users[result->n_users++] = show_user(machine, user, shown);
     }
     result->more = at < end;
     KV_ANSWER(answer, USER_LIST, user_list, user_list);
@@ -430,8 +545,9 @@ int kv_run_who_am_i(struct kv_machine *machine,
     kv__who_am_iresult__init(result);
     result->mode = machine->users.mode;
     result->administrator = request->identity == KV_IDENTITY_ADMINISTRATOR;
-    if (user && kv_list_has_room(&room, user->stored.size)) {
-        result->user = (Kv__User *)(void *)user->stored.message;
+    if (user &&
+        kv_list_has_room(&room, user->stored.size + secrets_bytes(user, KV_SHOW_NO_SECRET))) {
+        result->user = show_user(machine, user, KV_SHOW_NO_SECRET);
         result->roles = kv_reply_alloc(machine, user->record->n_roles * sizeof(void *));
         for (size_t i = 0; i < user->record->n_roles; i++) {
             const struct kv_users_role *role =

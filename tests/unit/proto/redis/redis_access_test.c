@@ -210,16 +210,20 @@ static void test_a_stored_password_stays_unless_it_is_named(void **state)
     struct kv_redis_call *call = say(rig, "acl setuser u -get");
 
     user.enabled = user.has_password = true;
+    user.n_passwords = 1;
     reply_with(rig, call, KV__CODE__OK, &user);
     assert_int_equal(call->request->user_set->secret_case, KV__USER_SET__SECRET__NOT_SET);
     assert_string_equal(call->request->user_set->redis_rules, "+@all -get");
 
     call = say(rig, "acl setuser u <wrong");
     reply_with(rig, call, KV__CODE__OK, &user);
-    assert_true(call->only_tries);
-    reply_with(rig, call, KV__CODE__UNAUTHENTICATED, NULL);
+    assert_int_equal(call->request->user_set->secret_case, KV__USER_SET__SECRET__NOT_SET);
+    assert_int_equal(call->request->user_set->n_remove_passwords, 1);
+
+    call = say(rig, "acl setuser u <one <two");
+    reply_with(rig, call, KV__CODE__OK, &user);
     assert_null(call->request);
-    assert_answer_has(rig, "modifier 1: The password you are trying to remove");
+    assert_answer_has(rig, "modifier 2: The password you are trying to remove");
 
     call = say(rig, "acl setuser default <right");
     reply_with(rig, call, KV__CODE__OK, &user);

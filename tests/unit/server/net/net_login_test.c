@@ -75,7 +75,7 @@ static void a_state_lasts_as_long_as_its_user(void **state)
     CHANGE(rig, "user_set { name: 'ci' verifier: 'other' watches: 3 }");
     assert_ptr_equal(find(rig, "root"), root);
     assert_ptr_equal(find(rig, "ci")->state, before->state);
-    assert_string_equal(find(rig, "ci")->verifier, "other");
+    assert_string_equal(find(rig, "ci")->secrets.passwords[0].verifier, "other");
     assert_int_equal(find(rig, "ci")->watches, 3);
     assert_null(kv_directory_identify(publish(rig), identity));
     assert_ptr_equal(kv_directory_identify(held, identity), before);
@@ -151,36 +151,66 @@ static void each_digit_of_a_token_counts(void **state)
     }
 }
 
-static void a_verifier_is_salted_argon2id(void **state)
+static const uint8_t first[KV_SHA256_BYTES] = {1}, second[KV_SHA256_BYTES] = {2};
+static const uint8_t wrong[KV_SHA256_BYTES] = {0};
+
+/* With the passwords `first` and `second`, of the identities 7 and 8. */
+static struct kv_secrets two_passwords(void)
 {
-    const uint8_t right[KV_SHA256_BYTES] = {1};
-    const uint8_t wrong[KV_SHA256_BYTES] = {2};
-    char first[KV_VERIFIER_BYTES_MAX + 1];
-    char second[KV_VERIFIER_BYTES_MAX + 1];
+    struct kv_secrets secrets = {.passwords = {{.identity = 7}, {.identity = 8}}};
+
+    assert_int_equal(kv_password_find(first, &secrets, secrets.passwords[0].verifier),
+                     KV_UNAUTHENTICATED);
+    secrets.n_passwords++;
+    assert_int_equal(kv_password_find(second, &secrets, secrets.passwords[1].verifier),
+                     KV_UNAUTHENTICATED);
+    secrets.n_passwords++;
+    return secrets;
+}
+
+static void a_verifier_is_argon2id_with_the_salt_of_its_user(void **state)
+{
+    struct kv_secrets secrets = two_passwords();
+    const char *one = secrets.passwords[0].verifier;
+    char verifier[KV_VERIFIER_BYTES_MAX + 1];
 
     (void)state;
-    assert_int_equal(kv_password_hash(right, first), 0);
-    assert_int_equal(kv_password_hash(right, second), 0);
-    assert_non_null(strstr(first, "$argon2id$v=19$m=19456,t=2,p=1$"));
-    assert_string_not_equal(first, second);
-    assert_int_equal(kv_password_verify(right, first), 0);
-    assert_int_equal(kv_password_verify(wrong, first), KV_UNAUTHENTICATED);
-    assert_int_equal(kv_password_verify(right, ""), KV_UNAUTHENTICATED);
-    assert_int_equal(kv_password_verify(right, "malformed"), KV_UNAUTHENTICATED);
+    assert_non_null(strstr(one, "$argon2id$v=19$m=19456,t=2,p=1$"));
+    assert_memory_equal(one, secrets.passwords[1].verifier, (size_t)(strrchr(one, '$') - one));
+    assert_int_equal(kv_password_find(first, &secrets, verifier), 0);
+    assert_int_equal(kv_password_find(second, &secrets, verifier), 1);
+    assert_int_equal(kv_password_find(wrong, &secrets, verifier), KV_UNAUTHENTICATED);
+
+    /* Another user gets another salt, and passwords with two salts both work. */
+    assert_int_equal(kv_password_hash(first, verifier), 0);
+    assert_string_not_equal(one, verifier);
+    assert_int_equal(kv_password_hash(second, secrets.passwords[1].verifier), 0);
+    assert_int_equal(kv_password_find(first, &secrets, verifier), 0);
+    assert_int_equal(kv_password_find(second, &secrets, verifier), 1);
+
+    strcpy(secrets.passwords[0].verifier, "malformed");
+    assert_int_equal(kv_password_find(first, &secrets, verifier), KV_UNAUTHENTICATED);
+    assert_int_equal(kv_password_find(second, &secrets, verifier), 1);
 }
 
 static void a_password_is_remembered_for_one_identity(void **state)
 {
     struct rig *rig = *state;
-    const uint8_t right[KV_SHA256_BYTES] = {1};
-    const uint8_t wrong[KV_SHA256_BYTES] = {0};
     struct kv_user_state *user = find(rig, "root")->state;
+    struct kv_secrets secrets = two_passwords();
+    char verifier[KV_VERIFIER_BYTES_MAX + 1];
 
-    assert_false(kv_logins_remembers(rig->logins, user, 0, wrong));
-    kv_logins_remember(rig->logins, user, 7, right);
-    assert_true(kv_logins_remembers(rig->logins, user, 7, right));
-    assert_false(kv_logins_remembers(rig->logins, user, 7, wrong));
-    assert_false(kv_logins_remembers(rig->logins, user, 8, right));
+    assert_int_equal(kv_logins_recall(rig->logins, user, &secrets, first), KV_UNAUTHENTICATED);
+    assert_int_equal(kv_logins_verify(rig->logins, user, &secrets, first, verifier), 0);
+    assert_int_equal(kv_logins_verify(rig->logins, user, &secrets, second, verifier), 1);
+    assert_int_equal(kv_logins_recall(rig->logins, user, &secrets, first), 0);
+    assert_int_equal(kv_logins_recall(rig->logins, user, &secrets, second), 1);
+    assert_int_equal(kv_logins_recall(rig->logins, user, &secrets, wrong), KV_UNAUTHENTICATED);
+
+    /* The first password goes, and the second takes its place. */
+    secrets.passwords[0] = secrets.passwords[--secrets.n_passwords];
+    assert_int_equal(kv_logins_recall(rig->logins, user, &secrets, first), KV_UNAUTHENTICATED);
+    assert_int_equal(kv_logins_recall(rig->logins, user, &secrets, second), 0);
 }
 
 static void one_host_gets_half_of_a_queue(void **state)
@@ -214,7 +244,7 @@ int main(void)
         TEST(a_user_follows_the_flags_of_its_roles),
         TEST(a_key_has_the_quota_of_its_longest_prefix),
         TEST(each_digit_of_a_token_counts),
-        TEST(a_verifier_is_salted_argon2id),
+        TEST(a_verifier_is_argon2id_with_the_salt_of_its_user),
         TEST(a_password_is_remembered_for_one_identity),
         TEST(one_host_gets_half_of_a_queue),
     };
