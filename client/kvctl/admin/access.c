@@ -323,17 +323,39 @@ static void write_user(struct kvctl_out *out, const Kv__User *user, const Kv__Us
     kvctl_out_u64(out, "work_per_s", limits->work_per_s);
     kvctl_out_end(out);
     kvctl_out_string(out, "redis_rules", user->redis_rules);
+    /* An older server lists no passwords. */
+    kvctl_out_u64(
+        out, "passwords", user->n_passwords > 0 ? user->n_passwords : !!user->has_password);
+    kvctl_out_begin_list(out, "access_keys");
+    for (size_t i = 0; i < user->n_access_keys; i++) {
+        kvctl_out_string(out, NULL, user->access_keys[i]->id);
+    }
+    kvctl_out_end_list(out);
 }
 
 static const char *ways_in(const Kv__User *user)
 {
+    if (user->n_passwords > 1) {
+        return user->by_certificate ? "two passwords or certificate" : "two passwords";
+    }
     if (user->has_password) {
         return user->by_certificate ? "password or certificate" : "password";
     }
     if (user->by_certificate) {
         return "certificate";
     }
-    return strcmp(user->name, "default") == 0 ? "clients without a login" : "cannot log in";
+    if (strcmp(user->name, "default") == 0) {
+        return "clients without a login";
+    }
+    return user->n_access_keys > 0 ? "no password" : "cannot log in";
+}
+
+static void print_access_keys(FILE *out, const Kv__User *user)
+{
+    for (size_t i = 0; i < user->n_access_keys; i++) {
+        fputs(", access key ", out);
+        kvctl_print_escaped(out, kv_bytes_str(user->access_keys[i]->id));
+    }
 }
 
 static void print_limit(FILE *out, uint64_t limit, const char *unit)
@@ -348,6 +370,7 @@ static void print_user_line(FILE *out, const Kv__User *user, const Kv__UserLimit
     char size[KV_AMOUNT_TEXT_BYTES];
 
     fprintf(out, "user %s: %s%s", user->name, user->enabled ? "" : "disabled, ", ways_in(user));
+    print_access_keys(out, user);
     for (size_t i = 0; i < user->n_roles; i++) {
         fprintf(out, "%s%s", i ? "," : ", roles ", user->roles[i]);
     }
@@ -377,7 +400,9 @@ static void end_row(const struct kvctl *kvctl, Kv__Grant *const *grants, size_t 
 
 static void print_user_row(const struct kvctl *kvctl, const Kv__User *user)
 {
-    fprintf(kvctl->out, "%s\t%s\t", user->name, user->enabled ? ways_in(user) : "disabled");
+    fprintf(kvctl->out, "%s\t%s", user->name, user->enabled ? ways_in(user) : "disabled");
+    print_access_keys(kvctl->out, user);
+    fputc('\t', kvctl->out);
     for (size_t i = 0; i < user->n_roles; i++) {
         fprintf(kvctl->out, "%s%s", i ? "," : "", user->roles[i]);
     }

@@ -50,4 +50,7 @@ int kvctl_ask_who(struct kvctl *kvctl,
                   Kv__Reply **ret_reply,
                   struct kv_error *ret_error) KV_MUST_CHECK;
 
+/* access_key.c: kvctl user access-key. Returns the exit code. */
+int kvctl_run_access_key(struct kvctl *kvctl);
+
 #endif

@@ -33,20 +33,40 @@ static int send_change(struct kvctl *kvctl, Kv__UserSet *set)
     return kvctl_run_change(kvctl, &request);
 }
 
+/* With --add or --remove the user's other password stays. */
+static void name_password(const struct kvctl_args *args, Kv__Password **password, Kv__UserSet *set)
+{
+    if (args->set[KVCTL_ADD]) {
+        set->add_passwords = password;
+        set->n_add_passwords = 1;
+    } else if (args->set[KVCTL_REMOVE]) {
+        set->remove_passwords = password;
+        set->n_remove_passwords = 1;
+    } else {
+        set->secret_case = KV__USER_SET__SECRET_PASSWORD;
+        set->password = (*password)->plain;
+    }
+}
+
 static int send_with_password(struct kvctl *kvctl, const Kv__UserSet *rest)
 {
+    const char *path = kvctl->args.strings[KVCTL_NEW_PASSWORD_FILE];
+    const bool removes = kvctl->args.set[KVCTL_REMOVE];
     struct kvctl_login *login = kvctl->login;
+    Kv__Password message, *list = &message;
     struct kvctl_password password;
     Kv__UserSet set = *rest;
-    int code = kvctl_password_read_new(
-        kvctl, set.name, kvctl->args.strings[KVCTL_NEW_PASSWORD_FILE], &password);
+    int code = removes ? kvctl_password_read_old(kvctl, set.name, path, &password)
+                       : kvctl_password_read_new(kvctl, set.name, path, &password);
 
     if (code == KVCTL_OK) {
-        set.secret_case = KV__USER_SET__SECRET_PASSWORD;
-        set.password = kv_proto_str(password.text);
+        kv__password__init(&message);
+        message.secret_case = KV__PASSWORD__SECRET_PLAIN;
+        message.plain = kv_proto_str(password.text);
+        name_password(&kvctl->args, &list, &set);
         code = send_change(kvctl, &set);
     }
-    if (code == KVCTL_OK && login->user && strcmp(login->user, set.name) == 0) {
+    if (code == KVCTL_OK && !removes && login->user && strcmp(login->user, set.name) == 0) {
         login->password = password;
         login->has_new_password = true;
     }
@@ -180,8 +200,11 @@ static int run_passwd(struct kvctl *kvctl)
     Kv__Reply *reply = NULL;
     struct kv_error error;
     Kv__UserSet set;
-    int code;
+    int code = kvctl_check_exclusive(kvctl, KVCTL_ADD, KVCTL_REMOVE);
 
+    if (code != KVCTL_OK) {
+        return code;
+    }
     /* The user of a certificate, if there is one. */
     if (!name && kvctl_ask_who(kvctl, &reply, &error) < 0) {
         return kvctl_fail(kvctl, &error);
@@ -236,61 +259,6 @@ static int run_delete(struct kvctl *kvctl)
     request.command_case = KV__REQUEST__COMMAND_USER_DELETE;
     request.user_delete = &command;
     return kvctl_run_change(kvctl, &request);
-}
-
-/* ---------------------------------------------------------------- access-key */
-
-static void print_access_key(struct kvctl *kvctl, const Kv__LoginResult *result)
-{
-    const struct kv_bytes secret = {result->secret_access_key.data, result->secret_access_key.len};
-    struct kvctl_out out = kvctl_out_of(kvctl);
-
-    if (kvctl->args.format == KVCTL_TEXT) {
-        kvctl_print_line(kvctl->out, "AWS_ACCESS_KEY_ID=%s", result->access_key_id);
-        kvctl_print_line(
-            kvctl->out, "AWS_SECRET_ACCESS_KEY=%.*s", (int)secret.size, (const char *)secret.data);
-        return;
-    }
-    kvctl_out_begin(&out, NULL);
-    kvctl_out_string(&out, "access_key_id", result->access_key_id);
-    kvctl_out_text(&out, "secret_access_key", secret);
-    kvctl_out_end(&out);
-}
-
-static int run_access_key(struct kvctl *kvctl)
-{
-    const struct kv_call_options options = kvctl_call_options(kvctl);
-    Kv__Request request = KV__REQUEST__INIT;
-    Kv__Login login = KV__LOGIN__INIT;
-    struct kv_error error;
-    Kv__Reply *reply;
-    int status = 0;
-
-    if (!kvctl->login->user) {
-        return kvctl_usage(
-            kvctl, "an access key needs the user's password: kvctl --user NAME user access-key");
-    }
-    login.user = (char *)kvctl->login->user;
-    login.password = kv_proto_str(kvctl->login->password.text);
-    login.access_key = true;
-    request.command_case = KV__REQUEST__COMMAND_LOGIN;
-    request.login = &login;
-    if (kvctl_ask(kvctl->client, &request, &options, &reply, &error) < 0) {
-        return kvctl_fail(kvctl, &error);
-    }
-    if (reply->login->secret_access_key.len > 0) {
-        print_access_key(kvctl, reply->login);
-    } else if (reply->login->token.len > 0) {
-        status = kv_error_set(
-            &error, KV_UNSUPPORTED, "this server is too old for access keys: upgrade it");
-    } else {
-        status = kv_error_set(
-            &error,
-            KV_CONDITION_FAILED,
-            "the cluster has no access keys before kvctl auth on; until then any key works");
-    }
-    kv_reply_free(reply);
-    return status == 0 ? KVCTL_OK : kvctl_fail(kvctl, &error);
 }
 
 /* ---------------------------------------------------------------- list */
@@ -355,15 +323,18 @@ static const struct kvctl_command commands[] = {
      .writes = true,
      .summary = "change the roles, limits or ways to log in of a user",
      .details = "Changes only what the options name. A limit of 0 is no limit. The logins of the "
-                "user end if its password\nchanges, or a way to log in is taken away.",
+                "user end if its password\nchanges, or a way to log in is taken away. The same "
+                "password again changes nothing.",
      .example = "kvctl user set shop --role reports --requests-per-s 500",
      .run = run_set},
     {.name = "user passwd",
      .arguments = "[NAME]",
-     .options = KVCTL_OPTIONS(KVCTL_NEW_PASSWORD_FILE),
+     .options = KVCTL_OPTIONS(KVCTL_NEW_PASSWORD_FILE, KVCTL_ADD, KVCTL_REMOVE),
      .writes = true,
      .summary = "change the password of a user, or the own one",
-     .details = "The terminal asks twice for the new password. All logins of the user end.",
+     .details = "The terminal asks twice for the new password. It becomes the only one, and the "
+                "logins of other passwords\nend. To rotate a password, --add the new one, move the "
+                "clients to it, and then set it without --add.",
      .example = "kvctl --user shop user passwd",
      .run = run_passwd},
     {.name = "user logout",
@@ -375,12 +346,15 @@ static const struct kvctl_command commands[] = {
      .example = "kvctl user logout shop",
      .run = run_logout},
     {.name = "user access-key",
-     .arguments = "",
-     .summary = "print the own access key, for DynamoDB clients",
-     .details = "Needs a login by password. The key does not expire. It ends with the user's "
-                "logins, and at each auth on,\nauth trial or auth off.",
-     .example = "kvctl --user shop user access-key",
-     .run = run_access_key},
+     .arguments = "[add NAME | delete NAME ID]",
+     .max_arguments = 3,
+     .summary = "add or delete a stored access key, for DynamoDB clients",
+     .details = "add prints a new key once, and needs a login with the role root. A user has at "
+                "most two. They end only\nwhen they are deleted, or the user is disabled. Without "
+                "arguments it prints the key that is derived from the\nown password. That key ends "
+                "with the password's logins, and at each auth on, auth trial or auth off.",
+     .example = "kvctl --user root user access-key add shop",
+     .run = kvctl_run_access_key},
     {.name = "user grant",
      .arguments = "NAME " KVCTL_GRANT_ARGUMENTS,
      .min_arguments = 2,

@@ -100,7 +100,7 @@ int kvctl_run_change(struct kvctl *kvctl, const Kv__Request *request)
     struct kv_error error;
 
     if (kvctl_send(kvctl, request, NULL, &error) < 0) {
-        return kvctl_fail(kvctl, &error);
+        return kvctl_fail_request(kvctl, request, &error);
     }
     if (kvctl->args.format != KVCTL_VALUE) {
         kvctl_print_done(kvctl);

@@ -2,6 +2,7 @@
  * goes to all shards in turn, unless --shard or --local chooses one. */
 #include "client/kvctl/cli/login.h"
 #include "client/kvctl/cli/routing.h"
+#include "client/lib/bytes.h"
 #include "client/lib/core/session.h"
 #include "common/format.h"
 #include "proto/shards/slot.h"
@@ -161,9 +162,24 @@ static int find_shards(struct kvctl *kvctl, struct round *round, struct kv_error
     return status;
 }
 
-/* Returns the user whose password was just set, with the verifier; NULL: only root may read it. */
-static Kv__Reply *read_verifier(struct kvctl *kvctl, uint32_t shard, const Kv__UserSet *set)
+/* Returns the password that a request gives a user; it is empty if there is none. */
+static ProtobufCBinaryData new_password_of(const Kv__Request *request)
 {
+    const Kv__UserSet *set = request->user_set;
+
+    if (request->command_case != KV__REQUEST__COMMAND_USER_SET) {
+        return kv_proto_str("");
+    }
+    return set->secret_case == KV__USER_SET__SECRET_PASSWORD ? set->password
+           : set->n_add_passwords == 1                       ? set->add_passwords[0]->plain
+                                                             : kv_proto_str("");
+}
+
+/* Returns the user whose password was just set, with the verifier; NULL: only root may read it. */
+static Kv__Reply *read_verifier(struct kvctl *kvctl, uint32_t shard, const Kv__Request *request)
+{
+    const ProtobufCBinaryData given = new_password_of(request);
+    const Kv__UserSet *set = request->user_set;
     struct kv_client_options login = kvctl_client_options(kvctl, kvctl->endpoints);
     struct kv_call_options options = kvctl_call_options(kvctl);
     struct kvctl_password password = {""};
@@ -172,11 +188,8 @@ static Kv__Reply *read_verifier(struct kvctl *kvctl, uint32_t shard, const Kv__U
     Kv__Reply *reply = NULL;
 
     if (login.user && strcmp(login.user, set->name) == 0) {
-        snprintf(password.text,
-                 sizeof password.text,
-                 "%.*s",
-                 (int)set->password.len,
-                 (const char *)set->password.data);
+        snprintf(
+            password.text, sizeof password.text, "%.*s", (int)given.len, (const char *)given.data);
         login.password = password.text;
     }
     options.serializable = false;
@@ -208,22 +221,33 @@ note_failure(struct kvctl *kvctl, struct round *round, uint32_t shard, const str
     round->status = round->n_failed++ == 0 ? error->status : round->status;
 }
 
-static void send_to_others(struct kvctl *kvctl, struct round *round, Kv__Request request)
+/* own: the reply of the shard of the endpoints; NULL: it has failed. */
+static void
+send_to_others(struct kvctl *kvctl, struct round *round, Kv__Request request, const Kv__Reply *own)
 {
+    Kv__Password copied, *list = &copied;
     struct kv_call_options options = kvctl_call_options(kvctl);
     Kv__Reply *user = NULL;
     Kv__UserSet set;
 
-    /* Each shard would salt the password anew, and `shard list` could not compare the users. */
-    if (round->n_failed == 0 && request.command_case == KV__REQUEST__COMMAND_USER_SET &&
-        request.user_set->secret_case == KV__USER_SET__SECRET_PASSWORD) {
-        user = read_verifier(kvctl, round->own, request.user_set);
+    /* Each shard would salt a first password anew, and `shard list` could not compare the users.
+     * Where one stays, the plain password is needed: a shard may have it with another salt. */
+    if (own && new_password_of(&request).len > 0 &&
+        (own->result_case != KV__REPLY__RESULT_USER_SET || own->user_set->passwords_kept == 0)) {
+        user = read_verifier(kvctl, round->own, &request);
     }
     if (user && user->user_list->n_users == 1) {
         set = *request.user_set;
-        set.secret_case = KV__USER_SET__SECRET_VERIFIER;
-        set.verifier = user->user_list->users[0]->verifier;
         request.user_set = &set;
+        kv__password__init(&copied);
+        copied.secret_case = KV__PASSWORD__SECRET_VERIFIER;
+        copied.verifier = user->user_list->users[0]->verifier;
+        if (set.n_add_passwords == 1) {
+            set.add_passwords = &list;
+        } else {
+            set.secret_case = KV__USER_SET__SECRET_VERIFIER;
+            set.verifier = copied.verifier;
+        }
     }
     for (size_t i = 0; i < round->n_shards; i++) {
         struct kv_error error;
@@ -237,10 +261,10 @@ static void send_to_others(struct kvctl *kvctl, struct round *round, Kv__Request
     kv_reply_free(user);
 }
 
-int kvctl_send(struct kvctl *kvctl,
-               const Kv__Request *request,
-               Kv__Reply **ret_reply,
-               struct kv_error *ret_error)
+static int send_to_all(struct kvctl *kvctl,
+                       const Kv__Request *request,
+                       Kv__Reply **ret_reply,
+                       struct kv_error *ret_error)
 {
     const struct kv_call_options options = kvctl_call_options(kvctl);
     const bool is_for_all = kvctl_is_for_each_shard(request->command_case) &&
@@ -269,7 +293,7 @@ int kvctl_send(struct kvctl *kvctl,
     if (status != 0) {
         note_failure(kvctl, &round, round.own, ret_error);
     }
-    send_to_others(kvctl, &round, *request);
+    send_to_others(kvctl, &round, *request, status == 0 ? *ret_reply : NULL);
     if (round.n_failed == 0 || round.n_failed == round.n_shards) {
         return round.n_failed ? kv_error_set(ret_error, round.status, "it failed on all shards")
                               : 0;
@@ -281,4 +305,16 @@ int kvctl_send(struct kvctl *kvctl,
         "--shard N%s",
         round.failed,
         round.has_home_failed ? ". Until then `kvctl shard sync` would undo it" : "");
+}
+
+int kvctl_send(struct kvctl *kvctl,
+               const Kv__Request *request,
+               Kv__Reply **ret_reply,
+               struct kv_error *ret_error)
+{
+    Kv__Reply *reply = NULL;
+    const int status = send_to_all(kvctl, request, ret_reply ? ret_reply : &reply, ret_error);
+
+    kv_reply_free(reply);
+    return status;
 }

@@ -30,6 +30,11 @@ int kvctl_password_read_source(struct kvctl *kvctl,
                                const char *user,
                                const char *path,
                                struct kvctl_password *ret_password);
+/* Reads a password to remove in the same way. */
+int kvctl_password_read_old(struct kvctl *kvctl,
+                            const char *user,
+                            const char *path,
+                            struct kvctl_password *ret_password);
 /* Reads a new password in the same way; the terminal asks twice. */
 int kvctl_password_read_new(struct kvctl *kvctl,
                             const char *user,

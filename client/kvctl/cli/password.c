@@ -268,6 +268,15 @@ int kvctl_password_read(struct kvctl *kvctl,
     return read_password(&(struct source){kvctl, user, path, "password-file", false}, ret_password);
 }
 
+int kvctl_password_read_old(struct kvctl *kvctl,
+                            const char *user,
+                            const char *path,
+                            struct kvctl_password *ret_password)
+{
+    return read_password(&(struct source){kvctl, user, path, "new-password-file", false},
+                         ret_password);
+}
+
 int kvctl_password_read_source(struct kvctl *kvctl,
                                const char *user,
                                const char *path,
