@@ -157,19 +157,68 @@ static void take_role(struct policy_holder *user, const char *role)
     }
 }
 
+static uint64_t new_identity(struct policy *policy)
+{
+    return POLICY_ADMINISTRATOR + ++policy->n_identities;
+}
+
+static void add_password(struct policy_holder *user, const char *verifier)
+{
+    for (size_t i = 0; i < user->n_passwords; i++) {
+        if (strcmp(user->passwords[i].verifier, verifier) == 0) {
+            return;
+        }
+    }
+    KV_ASSERT(user->n_passwords < POLICY_PASSWORDS_MAX);
+    user->passwords[user->n_passwords].identity = 0;
+    set_text(user->passwords[user->n_passwords++].verifier, verifier);
+}
+
+/* The simulator names one password a request. Returns whether one with the user's own identity has
+ * gone. */
+static bool change_passwords(struct policy_holder *user, const Kv__UserSet *set)
+{
+    const char *only = set->secret_case == KV__USER_SET__SECRET_VERIFIER ? set->verifier : "";
+    const char *removed = set->n_remove_passwords > 0 ? set->remove_passwords[0]->verifier : "";
+    bool is_own_gone = false;
+    size_t n = 0;
+
+    for (size_t i = 0; i < user->n_passwords; i++) {
+        const struct policy_password one = user->passwords[i];
+
+        if (set->secret_case ? strcmp(one.verifier, only) == 0
+                             : strcmp(one.verifier, removed) != 0) {
+            user->passwords[n++] = one;
+        } else {
+            is_own_gone |= one.identity == user->identity;
+        }
+    }
+    user->n_passwords = n;
+    if (only[0] || set->n_add_passwords > 0) {
+        add_password(user, only[0] ? only : set->add_passwords[0]->verifier);
+    }
+    return is_own_gone;
+}
+
 static void set_user(struct policy *policy, const Kv__UserSet *set)
 {
     struct policy_holder *user = find_or_add(policy, set->name, false);
-    const char *verifier = set->secret_case == KV__USER_SET__SECRET_VERIFIER ? set->verifier : "";
-    const bool has_new_secret = set->secret_case && strcmp(verifier, user->verifier) != 0;
     const bool is_enabled = set->set_enabled_case ? set->enabled : user->is_enabled;
+    const bool ends_all = user->id == 0 || set->logout || (user->is_enabled && !is_enabled);
+    const bool is_own_gone = change_passwords(user, set);
+    const bool is_alone = user->n_passwords == 1 && user->passwords[0].identity == 0;
+    const uint64_t former = user->identity;
 
-    if (user->id == 0 || set->logout || has_new_secret || (user->is_enabled && !is_enabled)) {
-        user->identity = POLICY_ADMINISTRATOR + ++policy->n_identities;
+    if (ends_all || is_own_gone || is_alone) {
+        user->identity = new_identity(policy);
         user->id = user->id ? user->id : user->identity;
     }
-    if (has_new_secret) {
-        set_text(user->verifier, verifier);
+    for (size_t i = 0; i < user->n_passwords; i++) {
+        uint64_t *identity = &user->passwords[i].identity;
+
+        *identity = is_alone || *identity == former ? user->identity
+                    : ends_all || *identity == 0    ? new_identity(policy)
+                                                    : *identity;
     }
     user->is_enabled = is_enabled;
     user->leases_max = set->set_leases_case ? set->leases : user->leases_max;
@@ -222,6 +271,16 @@ void policy_apply(struct policy *policy, const Kv__Request *request)
 
 /* ---------------------------------------------------------------- rights */
 
+static bool has_identity(const struct policy_holder *user, uint64_t identity)
+{
+    for (size_t i = 0; i < user->n_passwords; i++) {
+        if (user->passwords[i].identity == identity) {
+            return true;
+        }
+    }
+    return user->identity == identity;
+}
+
 const struct policy_holder *policy_user(const struct policy *policy, uint64_t identity)
 {
     if (identity == 0 && policy->mode == KV__AUTH_MODE__AUTH_OFF) {
@@ -231,8 +290,8 @@ const struct policy_holder *policy_user(const struct policy *policy, uint64_t id
         const struct policy_holder *user = &policy->holders[i];
 
         if (!user->is_role && user->is_enabled &&
-            (identity == 0 ? strcmp(user->name, "default") == 0 && !user->verifier[0]
-                           : user->identity == identity)) {
+            (identity == 0 ? strcmp(user->name, "default") == 0 && user->n_passwords == 0
+                           : has_identity(user, identity))) {
             return user;
         }
     }
@@ -512,10 +571,12 @@ static bool operates(const struct asking *asking)
 /* Of the fields that the simulator sets. */
 static bool changes_own_password(const struct asking *asking, const Kv__UserSet *set)
 {
-    return strcmp(set->name, asking->user->name) == 0 && asking->user->verifier[0] &&
-           set->secret_case == KV__USER_SET__SECRET_VERIFIER && !set->if_absent &&
-           !set->set_enabled_case && !set->clear_roles && set->n_remove_roles == 0 &&
-           set->n_add_roles == 0 && !set->grants && !set->set_leases_case && !set->logout;
+    return strcmp(set->name, asking->user->name) == 0 && asking->user->n_passwords > 0 &&
+           (set->secret_case == KV__USER_SET__SECRET_VERIFIER ||
+            set->n_add_passwords + set->n_remove_passwords > 0) &&
+           !set->if_absent && !set->set_enabled_case && !set->clear_roles &&
+           set->n_remove_roles == 0 && set->n_add_roles == 0 && !set->grants &&
+           !set->set_leases_case && !set->logout;
 }
 
 static bool allows(const struct asking *asking, const Kv__Request *request);

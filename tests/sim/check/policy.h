@@ -11,6 +11,7 @@ enum {
     POLICY_HOLDERS_MAX = 32,
     POLICY_GRANTS_MAX = 64,
     POLICY_ROLES_MAX = 8,
+    POLICY_PASSWORDS_MAX = 2,
     POLICY_TEXT_BYTES = 64,
     POLICY_ADMINISTRATOR = 1, /* identity and id */
 };
@@ -42,7 +43,11 @@ struct policy_holder {
     bool operates; /* of a role; the rest is of a user */
     uint64_t id, identity;
     bool is_enabled;
-    char verifier[POLICY_TEXT_BYTES];
+    struct policy_password {
+        char verifier[POLICY_TEXT_BYTES];
+        uint64_t identity; /* may be the user's own; 0: not given yet */
+    } passwords[POLICY_PASSWORDS_MAX];
+    size_t n_passwords;
     char roles[POLICY_ROLES_MAX][POLICY_TEXT_BYTES];
     size_t n_roles;
     uint64_t leases_max;

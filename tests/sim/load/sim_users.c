@@ -380,6 +380,29 @@ static void end_logins(const struct drafting *drafting, Kv__UserSet *set)
     }
 }
 
+/* Adds a second password, or removes the older of two. Clients log in by the newer one: it has the
+ * same text, and another salt. */
+static void rotate(const struct drafting *drafting, const struct kv_user *user, Kv__UserSet *set)
+{
+    Kv__Password **list = kv_test_alloc(drafting->arena, sizeof(void *));
+    Kv__Password *password = *list = kv_test_alloc(drafting->arena, sizeof *password);
+
+    kv__password__init(password);
+    if (user->secrets.n_passwords == 1) {
+        password->secret_case = KV__PASSWORD__SECRET_PLAIN;
+        password->plain = bytes(SIM_PASSWORD);
+        set->add_passwords = list;
+        set->n_add_passwords = 1;
+    } else {
+        const char *older = user->secrets.passwords[0].verifier;
+
+        password->secret_case = KV__PASSWORD__SECRET_VERIFIER;
+        password->verifier = strcpy(kv_test_alloc(drafting->arena, strlen(older) + 1), older);
+        set->remove_passwords = list;
+        set->n_remove_passwords = 1;
+    }
+}
+
 static void change_user(const struct drafting *drafting)
 {
     struct sim *sim = drafting->sim;
@@ -394,6 +417,9 @@ static void change_user(const struct drafting *drafting)
     if (throw < 9) {
         set->grants = user ? any_change(drafting, user->record->grants, user->record->n_grants)
                            : any_change(drafting, NULL, 0);
+    } else if (throw < 11 && drafting->is_root && user && user->secrets.n_passwords > 0 &&
+               kv_machine_has(drafting->machine, KV_SINCE_ROTATION)) {
+        rotate(drafting, user, set);
     } else if (throw < 14) {
         end_logins(drafting, set);
     } else if (throw < 17) {

@@ -17,29 +17,33 @@ enum {
 
 /* ---------------------------------------------------------------- logins */
 
-static bool has_password(const struct kv_user *user, struct kv_slice password)
+/* Returns the identity of the user's newest password that is this one; 0: there is none. */
+static uint64_t find_password(const struct kv_user *user, struct kv_slice password)
 {
-    return user->verifier[0] && kv_slice_equal(kv_slice_str(user->verifier + SALT_BYTES), password);
+    for (size_t n = user ? user->secrets.n_passwords : 0; n > 0; n--) {
+        const struct kv_secrets_password *stored = &user->secrets.passwords[n - 1];
+
+        if (kv_slice_equal(kv_slice_str(stored->verifier + SALT_BYTES), password)) {
+            return stored->identity;
+        }
+    }
+    return 0;
 }
 
 bool sim_login_works(const struct kv_user *user)
 {
-    return user && user->record->enabled && has_password(user, kv_slice_str(SIM_PASSWORD));
+    return find_password(user, kv_slice_str(SIM_PASSWORD)) != 0 && user->record->enabled;
 }
 
-static const struct kv_user *user_of(const struct kv_users *users, const Kv__Login *login)
+static uint64_t identity_of(const struct kv_users *users, const Kv__Login *login)
 {
-    const struct kv_user *user;
-
     if (login->token.len == SIM_TOKEN_BYTES) {
         return users->has_secret && memcmp(login->token.data + 8, users->secret, 8) == 0
-                   ? kv_users_find_identity(users, kv_get_u64(login->token.data))
-                   : NULL;
+                   ? kv_get_u64(login->token.data)
+                   : 0;
     }
-    user = kv_users_find(users, login->user);
-    return user && has_password(user, kv_slice_of(login->password.data, login->password.len))
-               ? user
-               : NULL;
+    return find_password(kv_users_find(users, login->user),
+                         kv_slice_of(login->password.data, login->password.len));
 }
 
 /* Two logins stand for what an operator does. Until there is a user root, that name is the node's
@@ -47,7 +51,8 @@ static const struct kv_user *user_of(const struct kv_users *users, const Kv__Log
 bool sim_login(const struct sim_node *node, const Kv__Login *login, struct sim_login *ret_login)
 {
     const struct kv_users *users = kv_machine_users(kv_node_machine(node->node));
-    const struct kv_user *user = user_of(users, login);
+    const uint64_t identity = identity_of(users, login);
+    const struct kv_user *user = kv_users_find_identity(users, identity);
 
     *ret_login = (struct sim_login){.result = KV__LOGIN_RESULT__INIT};
     ret_login->result.user = user ? user->record->name : login->user;
@@ -58,7 +63,7 @@ bool sim_login(const struct sim_node *node, const Kv__Login *login, struct sim_l
     if (!user || !user->record->enabled) {
         return login->token.len == 0 && users->n == 0;
     }
-    ret_login->identity = user->record->identity;
+    ret_login->identity = identity;
     if (users->has_secret) {
         kv_put_u64(ret_login->token, ret_login->identity);
         memcpy(ret_login->token + 8, users->secret, 8);
@@ -80,7 +85,9 @@ static void draw(struct sim *sim, struct kv_arena *arena, Kv__Request *request)
         kv_put_u64(secret, sim_random(sim, SIM_RANDOM_USERS, UINT32_MAX));
         request->auth_set->token_secret = (ProtobufCBinaryData){KV_TOKEN_SECRET_BYTES, secret};
     } else if (kv_command_has_password(request)) {
-        const ProtobufCBinaryData password = request->user_set->password;
+        Kv__UserSet *set = request->user_set;
+        Kv__Password *added = set->n_add_passwords > 0 ? set->add_passwords[0] : NULL;
+        const ProtobufCBinaryData password = added ? added->plain : set->password;
         char *verifier = kv_test_alloc(arena, SALT_BYTES + password.len + 1);
 
         (void)snprintf(verifier,
@@ -89,8 +96,13 @@ static void draw(struct sim *sim, struct kv_arena *arena, Kv__Request *request)
                        (unsigned)sim_random(sim, SIM_RANDOM_USERS, SALTS),
                        (int)password.len,
                        (const char *)password.data);
-        request->user_set->secret_case = KV__USER_SET__SECRET_VERIFIER;
-        request->user_set->verifier = verifier;
+        if (added) {
+            added->secret_case = KV__PASSWORD__SECRET_VERIFIER;
+            added->verifier = verifier;
+        } else {
+            set->secret_case = KV__USER_SET__SECRET_VERIFIER;
+            set->verifier = verifier;
+        }
     }
 }
 
