@@ -3,6 +3,7 @@
 import hashlib
 import json
 import os
+import subprocess
 
 import pytest
 from botocore.exceptions import ClientError
@@ -12,7 +13,7 @@ import released
 import released_build
 import shards_kvctl
 from aws_clients import boto
-from kvcluster import WITH_REDIS, Cluster, kv, run_kvctl, wait_until
+from kvcluster import KVD, WITH_REDIS, Cluster, kv, run_kvctl, wait_until
 from shards import Shards
 from users import ROOT_PASSWORD, add_user, cluster_with_users, memory_of, ok, who
 
@@ -158,6 +159,8 @@ def test_a_stored_key_works_from_the_trial_on(tmp_path):
         second.list_tables()
         # A secret in the place of an id is not repeated.
         told = as_root(cluster, "user", "access-key", "delete", "dynamodb", keys[1][1], code=4)
+    for what in "wal", "snapshot":
+        told += subprocess.check_output([KVD, "inspect", what, node.directory], text=True)
     told += listed + audit.read_text() + node.log.read_text()
     assert f'add_access_key="{keys[0][0]}"' in told
     assert keys[0][1] not in told and keys[1][1] not in told
