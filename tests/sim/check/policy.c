@@ -174,8 +174,8 @@ static void add_password(struct policy_holder *user, const char *verifier)
     set_text(user->passwords[user->n_passwords++].verifier, verifier);
 }
 
-/* The simulator names one password a request. Returns whether one with the user's own identity has
- * gone. */
+/* The simulator names one password a request. Returns whether the user's own identity ends: a
+ * password with it has gone, or `secret` has replaced all. */
 static bool change_passwords(struct policy_holder *user, const Kv__UserSet *set)
 {
     const char *only = set->secret_case == KV__USER_SET__SECRET_VERIFIER ? set->verifier : "";
@@ -193,6 +193,7 @@ static bool change_passwords(struct policy_holder *user, const Kv__UserSet *set)
             is_own_gone |= one.identity == user->identity;
         }
     }
+    is_own_gone |= set->secret_case && n == 0 && user->n_passwords > 0;
     user->n_passwords = n;
     if (only[0] || set->n_add_passwords > 0) {
         add_password(user, only[0] ? only : set->add_passwords[0]->verifier);
