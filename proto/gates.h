@@ -37,6 +37,8 @@ enum kv_since {
     KV_SINCE_PROTECTED_RESERVE = 13,
     /* A user has two passwords and stored access keys. A UserSet has a result. */
     KV_SINCE_ROTATION = 13,
+    /* The settings last-standby and last-unrelated-backup exist. */
+    KV_SINCE_BACKUP_REPORTS = 13,
     /* Of a peer, not of the machine: it answers an Activity, and reads ForwardReply.times. */
     KV_SINCE_ACTIVITY = 13,
 };

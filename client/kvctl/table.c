@@ -138,23 +138,26 @@ static const struct kvctl_command cluster_commands[] = {
      .run = kvctl_run_snapshot_save},
     {.name = "snapshot follow",
      .arguments = "DIR",
-     .options = KVCTL_OPTIONS(KVCTL_KEEP_SETS, KVCTL_NO_REPORT),
+     .options = KVCTL_OPTIONS(KVCTL_KEEP_SETS, KVCTL_NO_REPORT, KVCTL_STANDBY),
      .stays = true,
      .lasts = true,
      .summary = "save a backup in a directory, and each change after it",
      .details =
          "Runs until it is interrupted, and copies new changes every second. `kvd restore DIR "
          "--to TIME` makes a new\ncluster of the state at any time that `kvctl snapshot list DIR` "
-         "shows.",
+         "shows. With --standby it sets last-standby\nevery 30 seconds, which the alert "
+         "KvdStandbyBehind watches.",
      .example = "kvctl snapshot follow /var/backups/kvd --keep 7",
      .run = kvctl_run_snapshot_follow},
     {.name = "snapshot list",
      .arguments = "DIR",
      .offline = true,
      .summary = "show the revisions and times that a directory of backups can restore",
-     .details = "Prints a line for each backup, and for each gap that `kvd restore DIR --to` "
-                "refuses. It needs no cluster.\nIt reads all files and verifies their checksums. "
-                "The exit code is 2 if no backup can be restored.",
+     .details =
+         "Prints a line for each backup, and for each gap that `kvd restore DIR --to` "
+         "refuses. It needs no cluster.\nIt reads all files and verifies their checksums. "
+         "The exit code is 2 if no backup can be restored.\nA terminal and JSON also get the "
+         "cluster and the number of keys of each backup.",
      .example = "kvctl snapshot list /var/backups/kvd",
      .run = kvctl_run_snapshot_list},
     {.name = "leader transfer",

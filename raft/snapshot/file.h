@@ -81,6 +81,11 @@ int kv_snapshot_reader_next(struct kv_snapshot_reader *reader,
 int kv_snapshot_reader_append(struct kv_snapshot_reader *reader,
                               struct kv_buf *raw,
                               struct kv_error *ret_error) KV_MUST_CHECK;
+/* As kv_snapshot_reader_next(), but passes over all blocks before the last one. Only their headers
+ * are checked. Afterwards the reader can only be closed. */
+int kv_snapshot_reader_last(struct kv_snapshot_reader *reader,
+                            struct kv_buf *raw,
+                            struct kv_error *ret_error) KV_MUST_CHECK;
 /* How far it has come: blocks and bytes in the file. */
 uint64_t kv_snapshot_reader_blocks(const struct kv_snapshot_reader *reader);
 uint64_t kv_snapshot_reader_offset(const struct kv_snapshot_reader *reader);

@@ -406,6 +406,33 @@ int kv_snapshot_reader_next(struct kv_snapshot_reader *reader,
     return kv_snapshot_reader_append(reader, raw, ret_error);
 }
 
+int kv_snapshot_reader_last(struct kv_snapshot_reader *reader,
+                            struct kv_buf *raw,
+                            struct kv_error *ret_error)
+{
+    uint8_t bytes[KV_SNAPSHOT_BLOCK_HEADER_BYTES];
+    struct kv_snapshot_block block;
+
+    KV_ASSERT(reader->status == 1);
+    for (uint64_t offset = reader->offset;; offset += sizeof bytes + block.stored_bytes) {
+        const int status = read_at(reader, bytes, sizeof bytes, offset, ret_error);
+        const char *wrong;
+
+        if (status != 0) {
+            return status;
+        }
+        wrong = kv_snapshot_block_decode(bytes, reader->seed, &block);
+        if (wrong) {
+            return damaged(reader, offset, wrong, ret_error);
+        }
+        if (block.kind == KV_SNAPSHOT_TRAILER) {
+            return kv_snapshot_reader_next(reader, raw, ret_error);
+        }
+        reader->offset = offset;
+        reader->n_blocks = block.number - 1;
+    }
+}
+
 void kv_snapshot_reader_allow_padding(struct kv_snapshot_reader *reader)
 {
     reader->may_be_padded = true;

@@ -68,7 +68,39 @@ static bool read_items(struct kv_slice block, struct kv_folder_backup *backup)
            (uint64_t)backup->epoch_ms <= 1000 * KV_UNIX_TIME_MAX;
 }
 
-static int read_backup(const struct kv_disk *disk, bool checks_all, struct kv_folder_backup *backup)
+bool kv_folder_read_keys(struct kv_slice block, uint64_t *ret_keys)
+{
+    enum { END_BYTES = KV_ITEM_HEAD_BYTES + KV_ITEM_END_FIXED, KEYS_OFFSET = 32 };
+    const uint8_t *end = block.size >= END_BYTES ? block.data + block.size - END_BYTES : NULL;
+
+    if (!end || end[0] != KV_ITEM_END || kv_get_u32(end + 4) != KV_ITEM_END_FIXED) {
+        return false;
+    }
+    *ret_keys = kv_get_u64(end + KV_ITEM_HEAD_BYTES + KEYS_OFFSET);
+    return true;
+}
+
+/* Reads on from the first block, which is in `raw`. */
+static int read_rest(struct kv_snapshot_reader *reader,
+                     enum kv_folder_depth depth,
+                     struct kv_buf *raw,
+                     struct kv_folder_backup *backup)
+{
+    int status;
+
+    (void)kv_folder_read_keys(kv_buf_slice(raw), &backup->keys);
+    do {
+        status = depth == KV_FOLDER_ALL ? kv_snapshot_reader_next(reader, raw, &backup->fault)
+                                        : kv_snapshot_reader_last(reader, raw, &backup->fault);
+        if (status == 1) {
+            (void)kv_folder_read_keys(kv_buf_slice(raw), &backup->keys);
+        }
+    } while (status == 1 && depth == KV_FOLDER_ALL);
+    return status;
+}
+
+static int
+read_backup(const struct kv_disk *disk, enum kv_folder_depth depth, struct kv_folder_backup *backup)
 {
     struct kv_error *fault = &backup->fault;
     struct kv_snapshot_reader *reader = NULL;
@@ -91,8 +123,8 @@ static int read_backup(const struct kv_disk *disk, bool checks_all, struct kv_fo
         status = kv_error_set(
             fault, KV_CORRUPT, "%s/%s does not begin with a state", disk->name, backup->name);
     }
-    while (status == 1 && checks_all) {
-        status = kv_snapshot_reader_next(reader, &raw, fault);
+    if (status == 1 && depth >= KV_FOLDER_KEYS) {
+        status = read_rest(reader, depth, &raw, backup);
     }
     backup->first.time_ms =
         backup->epoch_ms ? backup->epoch_ms + backup->cluster_time_ms : backup->name_ms;
@@ -115,7 +147,7 @@ static void survey(const struct kv_disk *disk,
     (void)parse_name(name, &backup->name_ms);
     kv_format(path, sizeof path, "%s/%s", disk->name, name);
     if (kv_folder_check_format(path, &backup->fault) == 0) {
-        backup->fault.status = read_backup(disk, depth == KV_FOLDER_ALL, backup);
+        backup->fault.status = read_backup(disk, depth, backup);
     }
     if (depth != KV_FOLDER_HEADS) {
         (void)!kv_folder_read_log(disk->name, backup, NULL, NULL);
@@ -217,6 +249,19 @@ void kv_folder_arrange(struct kv_folder *folder)
         }
     }
     folder->n_sound = i;
+}
+
+void kv_folder_keep_cluster(struct kv_folder *folder, uint64_t cluster_id)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < folder->n; i++) {
+        if (folder->backups[i].cluster_id == cluster_id || folder->backups[i].cluster_id == 0) {
+            folder->backups[n++] = folder->backups[i];
+        }
+    }
+    folder->n = n;
+    kv_folder_arrange(folder);
 }
 
 /* ---------------------------------------------------------------- the folder */

@@ -41,6 +41,8 @@ struct kv_folder_backup {
     struct kv_folder_point last;  /* the end of the log, and the time until which it is complete */
     bool is_end_open;             /* the log may reach a revision after last.revision */
     struct kv_error log_fault;    /* not 0: the log goes on after `last`, but cannot be read */
+    uint64_t keys;                /* at `last`; known from KV_FOLDER_KEYS on */
+    bool is_log_uncounted;        /* `keys` is of `first`: the log is from before release 0.13.0 */
     size_t torn_bytes;            /* of a last piece that was not written completely */
     /* The clock was set back, so times in [from, until) may name two states. Both 0: never. */
     int64_t twice_from_ms, twice_until_ms;
@@ -58,6 +60,7 @@ struct kv_folder {
 enum kv_folder_depth {
     KV_FOLDER_HEADS, /* reads the first block of each backup; `last` stays `first` */
     KV_FOLDER_LOGS,  /* also the logs */
+    KV_FOLDER_KEYS,  /* also the last block of each backup */
     KV_FOLDER_ALL,   /* also checks each byte of the backups */
 };
 
@@ -76,8 +79,12 @@ int kv_folder_read_one(const char *path,
 /* Orders the backups and finds the gaps again, after the caller has set a fault or a last revision.
  * Pointers to backups become invalid. */
 void kv_folder_arrange(struct kv_folder *folder);
+/* Leaves out the files that are known to be of another cluster. */
+void kv_folder_keep_cluster(struct kv_folder *folder, uint64_t cluster_id);
+/* Reads the number of keys from the last block of a state. False: it is no last block. */
+bool kv_folder_read_keys(struct kv_slice block, uint64_t *ret_keys);
 /* Tells whether the state of `later` can have grown from that of `earlier`. The cluster id alone
- * does not tell: a cluster that is founded again with the same members has the same one. */
+ * does not tell: a cluster that is founded again with the option `cluster-id` has the same one. */
 bool kv_folder_precedes(const struct kv_folder_backup *earlier,
                         const struct kv_folder_backup *later);
 
@@ -126,8 +133,10 @@ int kv_folder_choose(const struct kv_folder *folder,
                      struct kv_error *ret_error) KV_MUST_CHECK;
 
 /* --- print.c --- */
-/* Prints a line for each backup, gap and fault. */
-void kv_folder_print(const struct kv_folder *folder, FILE *out);
+/* Prints a line for each backup, gap and fault. shows_keys: with the cluster and its keys. */
+void kv_folder_print(const struct kv_folder *folder, bool shows_keys, FILE *out);
+/* Prints "cluster 7, 12 keys". */
+void kv_folder_print_keys(uint64_t cluster_id, uint64_t keys, bool is_log_uncounted, FILE *out);
 /* Returns false if the gap before the backup lacks no revision, or is between two clusters. If
  * gap_from has an open end, its log may have the first of these revisions. */
 bool kv_folder_gap_revisions(const struct kv_folder_backup *backup,

@@ -33,6 +33,7 @@ struct walk {
     int64_t cluster_time_ms;
     int64_t time_ms;   /* of the last entry */
     int64_t latest_ms; /* of all entries */
+    bool has_keys;     /* a piece had their number */
 };
 
 /* Only the leader's own request counts. The log also has those that the machine refuses. */
@@ -101,6 +102,11 @@ static void visit_piece(struct walk *walk, const Kv__CopyPiece *piece, int64_t c
         backup->last.revision = piece->revision;
         backup->is_end_open &= !piece->is_revision_exact;
     }
+    if (piece->has_keys) {
+        backup->keys = piece->keys;
+        walk->has_keys = true;
+    }
+    backup->is_log_uncounted = !walk->has_keys && backup->last.index > backup->first.index;
     if (walk->latest_ms > backup->last.time_ms) {
         backup->last.time_ms = walk->latest_ms;
     }

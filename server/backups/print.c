@@ -39,9 +39,23 @@ static void print_gap(const struct kv_folder_backup *backup, FILE *out)
             kv_time_text(backup->first.time_ms).text);
 }
 
-static void print_backup(const struct kv_folder_backup *backup, FILE *out)
+void kv_folder_print_keys(uint64_t cluster_id, uint64_t keys, bool is_log_uncounted, FILE *out)
+{
+    fprintf(out,
+            "cluster %" PRIu64 ", %" PRIu64 " key%s%s",
+            cluster_id,
+            keys,
+            keys == 1 ? "" : "s",
+            is_log_uncounted ? " before the log" : "");
+}
+
+static void print_backup(const struct kv_folder_backup *backup, bool shows_keys, FILE *out)
 {
     fprintf(out, "%s: ", backup->name);
+    if (shows_keys) {
+        kv_folder_print_keys(backup->cluster_id, backup->keys, backup->is_log_uncounted, out);
+        fputs(", ", out);
+    }
     print_revisions(backup->first.revision, backup->last.revision, out);
     fprintf(out,
             "%s, %s",
@@ -62,13 +76,13 @@ static void print_backup(const struct kv_folder_backup *backup, FILE *out)
     }
 }
 
-void kv_folder_print(const struct kv_folder *folder, FILE *out)
+void kv_folder_print(const struct kv_folder *folder, bool shows_keys, FILE *out)
 {
     for (size_t i = 0; i < folder->n_sound; i++) {
         if (folder->backups[i].gap_from) {
             print_gap(&folder->backups[i], out);
         }
-        print_backup(&folder->backups[i], out);
+        print_backup(&folder->backups[i], shows_keys, out);
     }
     for (size_t i = folder->n_sound; i < folder->n; i++) {
         const struct kv_folder_backup *backup = &folder->backups[i];

@@ -149,10 +149,12 @@ read_manifest(const char *folder, struct kv_backup_set *ret_set, struct kv_error
 /* ---------------------------------------------------------------- one set */
 
 static int check_file(const char *folder,
-                      const struct kv_backup_set_file *file,
+                      struct kv_backup_set *set,
+                      size_t i,
                       enum kv_folder_depth depth,
                       struct kv_error *ret_error)
 {
+    const struct kv_backup_set_file *file = &set->files[i];
     struct kv_folder_backup backup;
     const char *fault = NULL;
     char path[PATH_MAX];
@@ -171,6 +173,9 @@ static int check_file(const char *folder,
         fault = "is of another set or shard";
     } else if ((uint64_t)what.st_size < file->bytes) {
         fault = "is cut short";
+    } else {
+        set->head = i == 0 ? backup : set->head;
+        set->keys += backup.keys;
     }
     return fault ? kv_error_set(ret_error,
                                 KV_CORRUPT,
@@ -189,7 +194,7 @@ int kv_backup_set_read(const char *path,
     int status = read_manifest(path, ret_set, ret_error);
 
     for (size_t i = 0; status == 0 && i < ret_set->n_files; i++) {
-        status = check_file(path, &ret_set->files[i], depth, ret_error);
+        status = check_file(path, ret_set, i, depth, ret_error);
     }
     return status;
 }

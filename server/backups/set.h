@@ -27,6 +27,9 @@ struct kv_backup_set {
     uint64_t sharded_id;
     struct kv_backup_set_file files[KV_SHARDS_MAX]; /* by ascending shard */
     size_t n_files;
+    /* Not in the manifest. kv_backup_set_read() takes these from the files. */
+    struct kv_folder_backup head; /* the first file; its cluster_id is 0 if that is unusable */
+    uint64_t keys;                /* of all files; known from KV_FOLDER_KEYS on */
 };
 
 void kv_backup_set_format(const struct kv_backup_set *set,

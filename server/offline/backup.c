@@ -27,6 +27,7 @@ struct kv_backup {
     bool is_shown;
     bool is_checked; /* the first block was loaded */
     const struct kv_shard_table *table;
+    uint64_t keys;
 };
 
 static int64_t now_ms(void)
@@ -152,10 +153,18 @@ int kv_backup_next(void *arg, struct kv_buf *raw, struct kv_error *ret_error)
     }
     if (status != 1) {
         hide_progress(backup);
-    } else if (!backup->table) {
+        return status;
+    }
+    if (!backup->table) {
         backup->table = kv_shards_item_table(kv_buf_slice(raw));
     }
+    (void)kv_folder_read_keys(kv_buf_slice(raw), &backup->keys);
     return status;
+}
+
+uint64_t kv_backup_keys(const struct kv_backup *backup)
+{
+    return backup->keys;
 }
 
 const struct kv_shard_table *kv_backup_shard_table(const struct kv_backup *backup)

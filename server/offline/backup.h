@@ -23,6 +23,8 @@ const struct kv_snapshot_meta *kv_backup_meta(const struct kv_backup *backup);
 int kv_backup_next(void *backup, struct kv_buf *raw, struct kv_error *ret_error) KV_MUST_CHECK;
 /* Returns kv_shards_item_table() of the blocks that were read. Borrowed from the backup. */
 const struct kv_shard_table *kv_backup_shard_table(const struct kv_backup *backup);
+/* Returns the number of keys, once all blocks were read. */
+uint64_t kv_backup_keys(const struct kv_backup *backup);
 /* Makes the state of all blocks. The loader compares its totals and its hash with what the file
  * says of them. KV_CORRUPT, KV_UNSUPPORTED, KV_NO_MEMORY. */
 int kv_backup_load(struct kv_backup *backup,

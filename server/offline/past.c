@@ -131,13 +131,6 @@ static void warn(const struct kv_folder *folder,
                 "kvd restore: the last %zu bytes of the log are not whole: left out\n",
                 backup->torn_bytes);
     }
-    if (folder->backups[folder->n_sound - 1].lineage > 0) {
-        fprintf(stderr,
-                "kvd restore: warning: %s has backups of several clusters, and %s was taken: see "
-                "`kvctl snapshot list`\n",
-                folder->path,
-                backup->name);
-    }
     if (moment->lacks_zone) {
         fprintf(stderr,
                 "kvd restore: warning: the time has no zone, and was taken as UTC. The last change "
@@ -154,7 +147,25 @@ static void warn(const struct kv_folder *folder,
     }
 }
 
+int kv_past_count_keys(const char *directory, const char *name, uint64_t *ret_keys)
+{
+    struct replay replay = {.moment = &(struct kv_moment){.kind = KV_MOMENT_NEWEST}};
+    struct kv_folder_backup backup;
+    struct kv_machine_stats stats;
+    struct kv_error error;
+    int status = kv_folder_read_one(directory, name, KV_FOLDER_LOGS, &backup);
+
+    status = status ? status : replay_from(directory, &backup, &replay, &error);
+    if (status == 0) {
+        kv_machine_stats(replay.machine, &stats);
+        *ret_keys = stats.keys;
+    }
+    kv_machine_close(replay.machine);
+    return status == 1 ? KV_CORRUPT : status;
+}
+
 int kv_past_load(const char *directory,
+                 const struct kv_restore_choice *choice,
                  const struct kv_moment *moment,
                  struct kv_machine **ret_machine,
                  struct kv_restore_origin *ret_origin,
@@ -168,9 +179,19 @@ int kv_past_load(const char *directory,
     if (status != 0) {
         return status;
     }
+    if (choice->cluster_id != 0) {
+        kv_folder_keep_cluster(&folder, choice->cluster_id);
+    }
     /* Each round that fails rules out one backup. */
-    while ((status = kv_folder_choose(&folder, moment, &backup, ret_error)) == 0 &&
-           (status = replay_from(directory, backup, &replay, ret_error)) == 1) {
+    while ((status = kv_folder_choose(&folder, moment, &backup, ret_error)) == 0) {
+        status = kv_lineages_check(&choice->lineages, backup->name, choice->cluster_id, ret_error);
+        if (status != 0) {
+            goto out;
+        }
+        status = replay_from(directory, backup, &replay, ret_error);
+        if (status != 1) {
+            break;
+        }
         kv_machine_close(replay.machine);
         replay.machine = NULL;
         kv_folder_arrange(&folder);
@@ -184,7 +205,7 @@ int kv_past_load(const char *directory,
         *ret_machine = replay.machine;
         *ret_origin = replay.origin;
     } else {
-        kv_folder_print(&folder, stderr);
+        kv_folder_print(&folder, false, stderr);
         kv_machine_close(replay.machine);
     }
     if (status != 0 && folder.n_sound > 0) {
@@ -193,6 +214,8 @@ int kv_past_load(const char *directory,
         (void)kv_error_set(
             ret_error, status, "%s. The lines above show what --to can restore", cause.message);
     }
+
+out:
     kv_folder_deinit(&folder);
     return status;
 }

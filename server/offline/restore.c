@@ -23,17 +23,20 @@
 
 static const char usage[] =
     "Usage: kvd restore FILE --data-dir DIR\n"
-    "       kvd restore FOLDER [--to TIME|REVISION] --data-dir DIR\n"
-    "       kvd restore FOLDER --shard N --data-dir DIR\n\n"
+    "       kvd restore FOLDER [--cluster-id ID] [--to TIME|REVISION] --data-dir DIR\n"
+    "       kvd restore FOLDER [--cluster-id ID] --shard N --data-dir DIR\n\n"
     "Makes a new cluster of one node from a backup (`kvctl snapshot save`). DIR must be empty, or "
     "not exist.\n"
     "FILE is copied and stays as it is.\n"
     "FOLDER is one that `kvctl snapshot follow` or `save` has filled; `kvctl snapshot list` shows "
     "what it can\nrestore. TIME is like 2026-12-24T17:15:00Z or 2026-12-24T18:15:00.250+01:00; "
     "without a zone it is UTC.\n"
-    "--shard takes the file of shard N from a backup set, or from the newest set in FOLDER.\n\n"
+    "--shard takes the file of shard N from a backup set, or from the newest set in FOLDER.\n"
+    "--cluster-id takes only the backups of that cluster. Without it, kvd refuses a FOLDER whose "
+    "newest backup\nhas under a hundredth of the keys of an unrelated cluster.\n\n"
     "Exit codes: 0 done; 1 usage; 2 it cannot be read or written, DIR has files, or FOLDER lacks "
-    "that moment;\n3 DIR is in use; 4 the backup needs a newer kvd; 5 it is damaged, or of another "
+    "that moment\nor is refused; 3 DIR is in use; 4 the backup needs a newer kvd; 5 it is damaged, "
+    "or of another "
     "format.\n";
 
 /* Entries a second that no cluster reaches: the index of the log begins at the time of the restore,
@@ -209,6 +212,14 @@ static int restore_into(const char *directory,
     return status;
 }
 
+static void tell_origin(const struct kv_restore_origin *origin, uint64_t keys)
+{
+    fflush(stdout);
+    fputs("kvd restore: restored the state of ", stderr);
+    kv_folder_print_keys(origin->cluster_id, keys, false, stderr);
+    fputc('\n', stderr);
+}
+
 static int restore_file(const char *path, const char *directory, struct kv_error *ret_error)
 {
     struct kv_backup *backup = NULL;
@@ -229,6 +240,7 @@ static int restore_file(const char *path, const char *directory, struct kv_error
     }
     if (status == 0) {
         kv_restore_tell_repair(kv_shard_table_to_repair(kv_backup_shard_table(backup)));
+        tell_origin(&origin, kv_backup_keys(backup));
     }
     kv_backup_close(backup);
     return status;
@@ -236,6 +248,7 @@ static int restore_file(const char *path, const char *directory, struct kv_error
 
 /* Of `kvctl snapshot follow`. */
 static int restore_moment(const char *path,
+                          const struct kv_restore_choice *choice,
                           const struct kv_moment *moment,
                           const char *directory,
                           struct kv_error *ret_error)
@@ -243,7 +256,8 @@ static int restore_moment(const char *path,
     struct kv_state_view view = {0};
     struct kv_restore_origin origin;
     struct kv_machine *machine;
-    int status = kv_past_load(path, moment, &machine, &origin, ret_error);
+    struct kv_machine_stats stats;
+    int status = kv_past_load(path, choice, moment, &machine, &origin, ret_error);
 
     if (status != 0) {
         return status;
@@ -254,6 +268,8 @@ static int restore_moment(const char *path,
                  : kv_error_set(ret_error, KV_NO_MEMORY, "no memory");
     if (status == 0) {
         kv_restore_tell_repair(kv_shard_table_to_repair(kv_machine_shard_table(machine)));
+        kv_machine_stats(machine, &stats);
+        tell_origin(&origin, stats.keys);
     }
     kv_machine_view_close(machine, view.view);
     kv_machine_close(machine);
@@ -270,8 +286,9 @@ static const char *advice_for(int status)
 struct arguments {
     const char *path;
     const char *directory;
-    const char *to; /* NULL: all that there is */
-    uint32_t shard; /* 0: none */
+    const char *to;         /* NULL: all that there is */
+    const char *cluster_id; /* NULL: none */
+    uint32_t shard;         /* 0: none */
 };
 
 /* False: wrong usage. */
@@ -283,8 +300,12 @@ static bool parse(int argc, char *const *argv, struct arguments *ret_arguments)
         const char *directory = kv_offline_option(argc, argv, &i, "data-dir");
         const char *to = directory ? NULL : kv_offline_option(argc, argv, &i, "to");
         const char *shard = directory || to ? NULL : kv_offline_option(argc, argv, &i, "shard");
+        const char *id =
+            directory || to || shard ? NULL : kv_offline_option(argc, argv, &i, "cluster-id");
 
-        if (directory) {
+        if (id) {
+            arguments.cluster_id = id;
+        } else if (directory) {
             arguments.directory = directory;
         } else if (to) {
             arguments.to = to;
@@ -314,13 +335,48 @@ static bool is_folder(const char *path)
     return stat(path, &what) == 0 && S_ISDIR(what.st_mode);
 }
 
+/* Finds the file of a set that is meant. Otherwise ret_path is the given path. */
+static int resolve(const struct arguments *arguments,
+                   const struct kv_restore_choice *choice,
+                   char ret_path[PATH_MAX],
+                   struct kv_error *ret_error)
+{
+    const char *path = arguments->path;
+    char set[PATH_MAX];
+    int status = 0;
+
+    snprintf(ret_path, PATH_MAX, "%s", path);
+    if (arguments->to || (choice->cluster_id != 0 && !choice->set && arguments->shard == 0)) {
+        return 0;
+    }
+    if (choice->set) {
+        snprintf(set, sizeof set, "%s/%s", path, choice->set);
+        status = 1;
+    } else if (choice->cluster_id != 0) {
+        return kv_error_set(ret_error,
+                            KV_NOT_FOUND,
+                            "the newest backup of that cluster is no set: name a set, or leave "
+                            "out --shard");
+    } else if (choice->lineages.n > 1) {
+        status = kv_backup_set_find(path, set, ret_error);
+    }
+    if (status == 1) {
+        path = set;
+        status = kv_lineages_check(
+            &choice->lineages, strrchr(set, '/') + 1, choice->cluster_id, ret_error);
+    }
+    return status ? status : kv_backup_set_resolve(path, arguments->shard, ret_path, ret_error);
+}
+
 int kv_restore_main(int argc, char *const *argv)
 {
+    struct kv_restore_choice choice = {0};
     struct arguments arguments;
     struct kv_moment moment = {0};
     struct kv_error error = {0};
     char path[PATH_MAX];
-    int status;
+    bool has_choice;
+    int status = 0;
 
     if (argc == 1 && strcmp(argv[0], "--help") == 0) {
         fputs(usage, stdout);
@@ -330,23 +386,31 @@ int kv_restore_main(int argc, char *const *argv)
         fputs(usage, stderr);
         return kv_offline_exit_code(KV_INVALID);
     }
-    if (arguments.to) {
+    has_choice = is_folder(arguments.path) && !kv_backup_set_is_at(arguments.path);
+    if (arguments.cluster_id && !has_choice) {
+        status = kv_error_set(&error,
+                              KV_INVALID,
+                              "--cluster-id needs a folder of backups, and %.300s is none",
+                              arguments.path);
+    } else if (arguments.to) {
         status = kv_moment_parse(arguments.to, &moment, &error);
-    } else {
-        status = kv_backup_set_resolve(arguments.path, arguments.shard, path, &error);
-        arguments.path = path;
     }
+    if (status == 0 && has_choice) {
+        status = kv_restore_choose(arguments.path, arguments.cluster_id, &choice, &error);
+    }
+    status = status ? status : resolve(&arguments, &choice, path, &error);
     if (status == 0 && arguments.shard != 0) {
         printf("restoring %s\n", path);
     }
     if (status == 0) {
-        status = is_folder(arguments.path)
-                     ? restore_moment(arguments.path, &moment, arguments.directory, &error)
-                     : restore_file(arguments.path, arguments.directory, &error);
+        status = is_folder(path)
+                     ? restore_moment(path, &choice, &moment, arguments.directory, &error)
+                     : restore_file(path, arguments.directory, &error);
     }
     if (status != 0) {
         fflush(stdout);
         fprintf(stderr, "kvd restore: %s%s\n", error.message, advice_for(status));
     }
+    kv_lineages_deinit(&choice.lineages);
     return kv_offline_exit_code(status);
 }

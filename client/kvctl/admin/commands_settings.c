@@ -156,7 +156,9 @@ static int print_unlisted(struct kvctl *kvctl, struct kvctl_out *out, struct kv_
                                         "memory-room",
                                         "short-history",
                                         "redis-wide",
-                                        "stream-eviction"};
+                                        "stream-eviction",
+                                        "last-standby",
+                                        "last-unrelated-backup"};
 
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         struct kvctl_setting setting;

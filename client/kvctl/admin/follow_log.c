@@ -23,6 +23,7 @@ enum {
     LOOK_MS = 100,      /* whether it is to end */
     MARK_MS = 10000,    /* between two pieces that only say that nothing has changed */
     REPORT_MS = 600000, /* between two reports that the copy has everything */
+    STANDBY_MS = 30000, /* between two reports of --standby; each one is a write */
 };
 /* Then a new backup begins: restoring applies all of a log. */
 #define LOG_BYTES_MAX (4ULL * 1024 * KV_MIB)
@@ -44,7 +45,9 @@ struct follow {
     uint32_t crc;
     uint64_t bytes;
     bool is_away;                    /* no node answers, which was said */
+    bool is_unheard;                 /* the last report of --standby has failed, which was said */
     int64_t reported_ms, written_ms; /* monotonic */
+    int64_t standby_due_ms;          /* monotonic */
     Kv__CopyPiece unwritten;         /* a mark for `index`; complete_until_ms 0: none */
     /* The cluster time and the date of the newest entry, and when it was first seen (monotonic). */
     int64_t cluster_time_ms, date_ms, seen_ms;
@@ -97,11 +100,16 @@ static int begin(struct follow *follow)
     follow->term = saved.term;
     follow->crc = saved.crc;
     follow->bytes = 0;
+    follow->standby_due_ms = 0;
     follow->reported_ms = follow->written_ms = kvctl_now_ms();
     if (kvctl->args.set[KVCTL_KEEP_SETS]) {
         kvctl_remove_backups(kvctl, follow->folder, &saved);
     }
-    return follow->fd >= 0 ? KVCTL_OK : fail(follow);
+    if (follow->fd < 0) {
+        return fail(follow);
+    }
+    kvctl_report_unrelated(kvctl, follow->folder);
+    return KVCTL_OK;
 }
 
 /* Appends a piece. The two messages, one after the other, are read as one CopyPiece. */
@@ -227,6 +235,8 @@ static int aim(struct follow *follow, struct target *target, struct kv_error *re
         /* The revision may be that of a part of the next entry, if one is committed. */
         target->mark.is_revision_exact = node->commit_index <= node->applied_index;
         target->mark.revision = node->revision;
+        target->mark.keys = node->keys;
+        target->mark.has_keys = true;
         target->index = node->applied_index + !target->mark.is_revision_exact;
         follow->cluster_time_ms = node->cluster_time_ms;
         if (is_current) {
@@ -287,6 +297,12 @@ static int note_complete(struct follow *follow, const struct target *target, boo
     if (now_ms - follow->reported_ms >= REPORT_MS) {
         follow->reported_ms = now_ms;
         kvctl_report_backup(follow->kvctl, (int64_t)(time_ms() / 1000));
+    }
+    if (follow->kvctl->args.set[KVCTL_STANDBY] && target->mark.complete_until_ms != 0 &&
+        now_ms >= follow->standby_due_ms) {
+        follow->standby_due_ms = now_ms + STANDBY_MS;
+        follow->is_unheard = !kvctl_report_standby(
+            follow->kvctl, target->mark.complete_until_ms / 1000, follow->is_unheard);
     }
     return now_ms - follow->written_ms >= MARK_MS ? keep_mark(follow) : KVCTL_OK;
 }
@@ -381,6 +397,9 @@ int kvctl_run_snapshot_follow(struct kvctl *kvctl)
         (kvctl->args.set[KVCTL_KEEP_SETS] && kvctl->args.numbers[KVCTL_KEEP_SETS] < 1)) {
         return kvctl_usage(kvctl,
                            "snapshot follow needs a directory that exists, and --keep 1 or more");
+    }
+    if (kvctl->args.set[KVCTL_STANDBY] && kvctl->args.set[KVCTL_SERIALIZABLE]) {
+        return kvctl_usage(kvctl, "with --serializable, --standby cannot tell how far the copy is");
     }
     kvctl->client = NULL;
     code = open_again(kvctl);

@@ -513,5 +513,8 @@ int kvctl_run_snapshot_save(struct kvctl *kvctl)
     if (code == KVCTL_OK && kvctl->args.set[KVCTL_KEEP_SETS]) {
         kvctl_remove_backups(kvctl, argument, &saved);
     }
+    if (code == KVCTL_OK && !to_output && is_folder(argument)) {
+        kvctl_report_unrelated(kvctl, argument);
+    }
     return code;
 }

@@ -20,6 +20,11 @@ int kvctl_save_unreported(struct kvctl *kvctl, const char *argument, struct kvct
 /* Tells the cluster that a backup has all that was acknowledged at that time, in seconds since
  * 1970. A failure is a warning: the backup is as good without it. */
 void kvctl_report_backup(struct kvctl *kvctl, int64_t time_s);
+/* Tells the cluster that its standby has all that was acknowledged at that time. False: that has
+ * failed, which a warning says unless is_quiet. */
+bool kvctl_report_standby(struct kvctl *kvctl, int64_t time_s, bool is_quiet);
+/* Warns and tells the cluster if the folder has backups of unrelated clusters. */
+void kvctl_report_unrelated(struct kvctl *kvctl, const char *folder);
 /* Makes the path of a new backup in the folder, of the present time. No file has it. */
 void kvctl_name_backup(const char *folder, char *ret_path, size_t size);
 /* Does --keep in the folder at `path`, where `saved` is new. Deletes only backups that this one

@@ -4,7 +4,7 @@
 #include "client/kvctl/config/config.h"
 #include "common/format.h"
 #include "common/write_out.h"
-#include "server/backups/folder.h"
+#include "server/backups/lineages.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -33,6 +33,10 @@ static void print_backup(struct kvctl_out *out, const struct kv_folder_backup *b
     kvctl_out_bool(out, "last_revision_exact", !backup->is_end_open);
     print_time(out, "first_time", backup->first.time_ms);
     print_time(out, "last_time", backup->last.time_ms);
+    kvctl_out_u64(out, "keys", backup->keys);
+    if (backup->is_log_uncounted) {
+        kvctl_out_bool(out, "keys_before_log", true);
+    }
     if (backup->twice_until_ms != 0) {
         print_time(out, "ambiguous_from", backup->twice_from_ms);
         print_time(out, "ambiguous_until", backup->twice_until_ms);
@@ -82,6 +86,23 @@ static void print_json(struct kvctl_out *out, const struct kv_folder *folder)
     kvctl_out_end_list(out);
 }
 
+static void warn_of_unrelated(struct kvctl *kvctl, const char *path)
+{
+    struct kv_lineages lineages = {.n = 0};
+    struct kv_error error;
+
+    if (kv_lineages_read(path, &lineages, &error) == 0 && lineages.n > 1) {
+        kv_lineages_count(&lineages);
+        fflush(kvctl->out);
+        fprintf(kvctl->err,
+                "kvctl snapshot list: warning: %s has backups of unrelated clusters. Name one "
+                "with `kvd restore --cluster-id`:\n",
+                path);
+        kv_lineages_print(&lineages, kvctl->err);
+    }
+    kv_lineages_deinit(&lineages);
+}
+
 int kvctl_run_snapshot_list(struct kvctl *kvctl)
 {
     struct kv_folder folder;
@@ -97,10 +118,11 @@ int kvctl_run_snapshot_list(struct kvctl *kvctl)
     if (kvctl->args.format == KVCTL_JSON) {
         print_json(&out, &folder);
     } else {
-        kv_folder_print(&folder, kvctl->out);
+        kv_folder_print(&folder, isatty(fileno(kvctl->out)), kvctl->out);
     }
     sets = kvctl_list_sets(&out, folder.path, &error);
     kvctl_out_end(&out);
+    warn_of_unrelated(kvctl, folder.path);
     if (sets < 0) {
         fflush(kvctl->out);
         kvctl_print_line(kvctl->err,
@@ -167,6 +189,7 @@ static bool replaces(const struct kv_folder_backup *saved, const struct kv_folde
         return kv_folder_precedes(other, saved);
     }
     return other->fault.status == KV_CORRUPT && other->name_ms < saved->name_ms &&
+           (other->cluster_id == 0 || other->cluster_id == saved->cluster_id) &&
            strlen(other->name) == strlen(saved->name);
 }
 

@@ -104,6 +104,7 @@ enum kvctl_option_id {
     KVCTL_KEEP_SETS,
     KVCTL_NO_HISTORY,
     KVCTL_NO_REPORT,
+    KVCTL_STANDBY,
     KVCTL_AS_LINES,
     KVCTL_MOVE,
     /* transactions */

@@ -28,8 +28,17 @@ struct saving {
     time_t began_s;
 };
 
+static void print_id(struct kvctl_out *out, const char *name, uint64_t id)
+{
+    char text[21];
+
+    kv_format(text, sizeof text, "%" PRIu64, id);
+    kvctl_out_string(out, name, text);
+}
+
 /* `name` is how the output calls the set. */
-static void print_set(struct kvctl_out *out, const char *name, const struct kv_backup_set *set)
+static void
+print_set(struct kvctl_out *out, const char *name, const struct kv_backup_set *set, bool has_keys)
 {
     uint64_t bytes = 0;
 
@@ -45,6 +54,15 @@ static void print_set(struct kvctl_out *out, const char *name, const struct kv_b
     kvctl_out_end_list(out);
     kvctl_out_u64(out, "bytes", bytes);
     kvctl_out_prose(out, ", %" PRIu64 " bytes", bytes);
+    if (has_keys) {
+        print_id(out, "cluster_id", set->head.cluster_id);
+        print_id(out, "sharded_id", set->sharded_id);
+        kvctl_out_u64(out, "keys", set->keys);
+    }
+    if (has_keys && out->format == KVCTL_TEXT && isatty(fileno(out->file))) {
+        fputs(", ", out->file);
+        kv_folder_print_keys(set->head.cluster_id, set->keys, false, out->file);
+    }
     kvctl_out_end(out);
 }
 
@@ -239,12 +257,14 @@ static void announce(const struct saving *saving)
     struct kvctl one = *saving->shards->kvctl;
     struct kvctl_out out = kvctl_out_of(&one);
 
-    print_set(&out, saving->made.target, &saving->set);
+    print_set(&out, saving->made.target, &saving->set, false);
     one.client = NULL;
     for (size_t i = 0; i < saving->set.n_files && !one.args.set[KVCTL_SERIALIZABLE]; i++) {
         one.endpoints = saving->shards->links[saving->set.files[i].shard].endpoints;
         kvctl_report_backup(&one, saving->began_s);
     }
+    one.endpoints = saving->shards->links[saving->set.files[0].shard].endpoints;
+    kvctl_report_unrelated(&one, saving->folder);
 }
 
 static int save_set(struct kvctl_shards *shards)
@@ -291,7 +311,7 @@ list_set(struct kvctl_out *out, const char *path, const char *name, struct kv_er
     const int status = kv_backup_set_read(path, KV_FOLDER_ALL, &set, ret_error);
 
     if (status == 0) {
-        print_set(out, name, &set);
+        print_set(out, name, &set, true);
     } else if (out->format == KVCTL_JSON) {
         kvctl_out_begin(out, NULL);
         kvctl_out_string(out, "set", name);

@@ -39,6 +39,10 @@ static const struct kv_gate short_gate = {
 static const struct kv_gate wide_gate = {.since = 12, .message = "setting", .name = "redis-wide"};
 static const struct kv_gate streams_gate = {
     .since = KV_SINCE_STREAM_EVICTION, .message = "setting", .name = "stream-eviction"};
+static const struct kv_gate standby_gate = {
+    .since = KV_SINCE_BACKUP_REPORTS, .message = "setting", .name = "last-standby"};
+static const struct kv_gate unrelated_gate = {
+    .since = KV_SINCE_BACKUP_REPORTS, .message = "setting", .name = "last-unrelated-backup"};
 
 /* In the order of the versions that they need. */
 static const struct kv_setting settings_table[] = {
@@ -327,6 +331,24 @@ static const struct kv_setting settings_table[] = {
      .gate = &streams_gate,
      .is_unlisted = true,
      .since_13.value = 1},
+    {"last-standby",
+     offsetof(struct kv_machine_settings, last_standby_s),
+     0,
+     0,
+     KV_UNIX_TIME_MAX,
+     "s",
+     .help = "the Unix time until which the standby has all writes; kvctl sets it, 0: no standby",
+     .gate = &standby_gate,
+     .is_unlisted = true},
+    {"last-unrelated-backup",
+     offsetof(struct kv_machine_settings, last_unrelated_s),
+     0,
+     0,
+     KV_UNIX_TIME_MAX,
+     "s",
+     .help = "when a backup was last saved beside an unrelated cluster's; kvctl sets it, 0: never",
+     .gate = &unrelated_gate,
+     .is_unlisted = true},
 };
 enum { N_SETTINGS = sizeof settings_table / sizeof settings_table[0] };
 

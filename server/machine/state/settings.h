@@ -61,6 +61,8 @@ struct kv_machine_settings {
     uint64_t upgrade_hold;       /* 1: as KV_UPGRADE_HOLD_KEY, which only one shard can have */
     uint64_t redis_wide;         /* 1: counts and lists for Redis clients cover all members */
     uint64_t stream_eviction;    /* 1: a full store drops the oldest records of DynamoDB streams */
+    uint64_t last_standby_s;     /* since 1970: a standby has all writes until then; 0: none */
+    uint64_t last_unrelated_s;   /* since 1970: a backup lay beside another cluster's; 0: never */
     uint64_t cache_prefix_size;  /* 0: nothing is evicted */
     char cache_prefix[KV_CACHE_PREFIX_BYTES_MAX + 1]; /* ends with a zero byte */
 };

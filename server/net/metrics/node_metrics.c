@@ -355,16 +355,18 @@ static void add_core(struct kv_metrics *page, const struct kv_node_status *statu
 }
 
 /* Of the cluster: each node tells the same. There is none until a report could be kept. */
-static void add_backup_age(struct kv_metrics *page, const struct kv_node_status *status)
+static void add_age(struct kv_metrics *page,
+                    const struct kv_node_status *status,
+                    const char *setting_name,
+                    const char *name,
+                    const char *help)
 {
-    const uint64_t made_s = status->settings.last_backup_s;
-    const struct metric metric = {"backup_age_seconds",
-                                  "gauge",
-                                  "Time since the newest backup began; +Inf: there was none.",
-                                  /* A clock that is wrong must not silence an alert. */
-                                  fabs(difftime(time(NULL), (time_t)made_s))};
+    const struct kv_setting *setting = kv_settings_find(setting_name);
+    const uint64_t made_s = kv_settings_get(&status->settings, setting);
+    /* A clock that is wrong must not silence an alert. */
+    const struct metric metric = {name, "gauge", help, fabs(difftime(time(NULL), (time_t)made_s))};
 
-    if (status->machine_version < kv_settings_find("last-backup")->gate->since) {
+    if (status->machine_version < setting->gate->since) {
         return;
     }
     if (made_s > 0) {
@@ -372,6 +374,30 @@ static void add_backup_age(struct kv_metrics *page, const struct kv_node_status 
     } else {
         add_head(page, &metric);
         kv_metrics_add(page, "kvd_%s +Inf\n", metric.name);
+    }
+}
+
+static void add_backups(struct kv_metrics *page, const struct kv_node_status *status)
+{
+    add_age(page,
+            status,
+            "last-backup",
+            "backup_age_seconds",
+            "Time since the newest backup began; +Inf: there was none.");
+    add_age(page,
+            status,
+            "last-unrelated-backup",
+            "unrelated_backup_age_seconds",
+            "Time since a backup was saved beside an unrelated cluster's; +Inf: never.");
+    add_age(page,
+            status,
+            "last-standby",
+            "standby_lag_seconds",
+            "Age of the state that snapshot follow --standby has reported; +Inf: none.");
+    if (status->cluster_id != 0) {
+        add_head(page, &(struct metric){"cluster_info", "gauge", "1, with the cluster's id.", 1});
+        kv_metrics_add(
+            page, "kvd_cluster_info{cluster_id=\"%" PRIu64 "\"} 1\n", status->cluster_id);
     }
 }
 
@@ -646,7 +672,7 @@ void kv_metrics_add_node(struct kv_metrics *page,
     add_disk(page, status);
     add_store(page, status);
     add_core(page, status);
-    add_backup_age(page, status);
+    add_backups(page, status);
     add_topics(page, status);
     add_subscriptions(page, status);
     add_turns(page, &status->turns);

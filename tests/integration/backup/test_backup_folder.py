@@ -64,7 +64,9 @@ class Restores:
         shutil.rmtree(self.directory, ignore_errors=True)
         options = [] if to is None else ["--to", to]
         words = ["restore", folder, *options, "--data-dir", self.directory]
-        out, self.warnings = run(KVD, *words, code=code)
+        out, said = run(KVD, *words, code=code)
+        self.warnings, n = re.subn(r"kvd restore: restored the state of .*\n", "", said)
+        assert n == (code == 0)
         return out
 
     def revision(self, folder, to=None):
@@ -336,7 +338,8 @@ def test_follow_goes_on_with_the_next_cluster(tmp_path, folder, restores, how):
             with closing(node.client()) as other:
                 revision = other.put(b"k", b"new").revision
             wait_copied(folder, revision)
-    assert restores.revision(folder) == revision and "several clusters" in restores.warnings
+    assert restores.revision(folder) == revision
+    assert ("several clusters" in restores.warnings) == (how == "founded again")
     assert restores.revision(folder, lost) == lost
     assert [gap["other_cluster"] for gap in listed(folder)["gaps"]] == [True]
 

@@ -89,6 +89,7 @@ def test_the_chart_has_the_version_of_the_project():
 def test_the_schema_has_each_setting_that_kvd_does_not_maintain():
     table = (ROOT / "server/machine/state/settings.c").read_text()
     maintained = "last-backup epoch data-room memory-room etcd-value-limit history-share".split()
+    maintained += ["last-standby", "last-unrelated-backup"]
     schema = json.loads((CHART / "values.schema.json").read_text())
     names = schema["properties"]["settings"]["propertyNames"]["enum"]
     assert sorted(names + maintained) == sorted(re.findall(r'^    {"([-a-z]+)",', table, re.M))

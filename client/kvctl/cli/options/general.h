@@ -109,6 +109,8 @@
  "leave out deleted and replaced values"},
 {KVCTL_NO_REPORT, "no-report", NULL, 0, KVCTL_FLAG, NULL,
  "do not set last-backup, which the backup alert watches"},
+{KVCTL_STANDBY, "standby", NULL, 0, KVCTL_FLAG, NULL,
+ "tell the cluster how far the copy is, for an alert"},
 {KVCTL_AS_LINES, "lines", NULL, 0, KVCTL_FLAG, NULL,
  "a JSON object per line: any number of keys, in little memory"},
 {KVCTL_MOVE, "move", NULL, 0, KVCTL_STRING, "A=B", "keys that begin with A begin with B instead"},
