@@ -1,6 +1,7 @@
 """kvd-backup and kvd-offsite with age, rclone and a local S3 server: docs/operations/offsite.md."""
 
 import contextlib
+import json
 import os
 import re
 import shutil
@@ -11,7 +12,7 @@ import time
 
 import pytest
 import yaml
-from backups import Restored, restore
+from backups import Restored, restore, with_cluster_id
 from kvcluster import HOST, KVCTL, KVD, MIB, PATIENCE_S, ROOT, Cluster, kv, wait_until
 from kvctl_process import Staying
 from monitoring import PROMTOOL, RULES
@@ -31,6 +32,7 @@ FETCH = "KVD_BACKUP_IDENTITY=key kvd-offsite fetch fetched"
 class Host:
     def __init__(self, folder, s3):
         self.folder, self.backups, self.fetched = folder, folder / "backups", folder / "fetched"
+        self.s3 = s3
         self.backups.mkdir()
         self.variables = {
             **s3.variables,
@@ -74,12 +76,13 @@ def test_the_drill_of_the_manual(host, s3, tmp_path):
     with Cluster(tmp_path, nodes=1) as lost:
         assert lost.leader().put(b"k", SECRET).code == kv.OK
         host.run("set -a; . ./backup.conf; kvd-backup", KVCTL_ENDPOINTS=lost.endpoints())
+        cluster_id = lost.leader().ask_status().cluster_id
     (plain,), (copy,) = host.backups.glob("*.snap"), s3.objects().values()
     assert SECRET in plain.read_bytes() and SECRET not in copy.read_bytes()
     shutil.rmtree(host.backups)
     shutil.rmtree(lost.nodes[1].directory)
 
-    said = host.run(RESTORE)
+    said = host.run(with_cluster_id(RESTORE, cluster_id))
     assert f"{plain.name}: {copy.stat().st_size} bytes\n" in said
     assert (host.fetched / plain.name).stat().st_mode & 0o077 == 0
     cluster = Cluster(tmp_path, nodes=1)
@@ -103,7 +106,9 @@ def test_the_drill_with_shards(host, s3, tmp_path):
         # As if the upload of the newer set had been interrupted.
         (s3.prefix / copied[0][0] / "manifest.age").unlink()
         shutil.rmtree(host.backups)
-        assert host.run(FETCH) == f"fetched {copied[-1][0]}\n"
+        name, cluster_id = copied[-1][0], shards[1].leader().ask_status().cluster_id
+        assert re.fullmatch(rf"fetched {name}\nkvd-offsite: {name} is of cluster {cluster_id}, "
+                            r"[1-9]\d* keys\n", host.run(FETCH))
         for number in 1, 2:
             replace(shards, number, host.fetched, "--shard", number)
         ok(shards, *repair(shards))
@@ -118,6 +123,7 @@ def test_a_log_is_copied_in_parts(host, s3, cluster, tmp_path):
             wait_until(lambda: f" to {revision}," in host.run("kvctl snapshot list backups"), key)
             host.run(PUSH) if s3.objects() else host.back_up(cluster)
     first, second = (path for name, path in s3.objects().items() if ".log." in name)
+    assert json.loads(host.run("kvd-offsite list -o json"))["backups"][0]["has_log"]
     assert ".log.0-" in first.name and ".log.0-" not in second.name
     host.run(FETCH)
     with restore(tmp_path / "new", host.fetched) as restored:
@@ -127,6 +133,63 @@ def test_a_log_is_copied_in_parts(host, s3, cluster, tmp_path):
     assert "lacks a part" in host.run(f"{FETCH}2 {log.stem}.snap", 1)
     host.run(f"{PUSH} {FETCH}2 {log.stem}.snap")
     assert (tmp_path / "fetched2" / log.name).read_bytes() == log.read_bytes()
+
+
+def lose_and_begin_empty(host, tmp_path, options=(), has_labels=True):
+    """Copies two backups of a cluster, and then, from a new host, two of an empty one.
+    Returns the id and the last backup of each."""
+    found, saved_s = [], 0
+    for number, n_keys in enumerate((150, 0)):
+        (tmp_path / str(number)).mkdir()
+        with Cluster(tmp_path / str(number), nodes=1, options=options) as cluster:
+            for first in 0, n_keys:
+                for key in range(first, first + n_keys):
+                    assert cluster.leader().put(b"%d" % key, SECRET).code == kv.OK
+                wait_until(lambda: time.time() > saved_s + 2, "a later name")
+                said = host.back_up(cluster)
+            saved_s, is_alarming = time.time(), has_labels and n_keys == 0
+            assert ("unrelated clusters" in said) == is_alarming
+            reported = cluster.leader().metrics()["kvd_unrelated_backup_age_seconds"]
+            assert (reported < 3600) == is_alarming
+            found += cluster.leader().ask_status().cluster_id, max(host.backups.glob("*.snap")).name
+        for path in host.backups.glob("*.snap"):
+            path.unlink()
+        if not has_labels:
+            shutil.rmtree(host.s3.prefix / "labels")
+    return found
+
+
+def test_a_fetch_refuses_the_empty_cluster(host, tmp_path):
+    lost_id, lost, empty_id, empty = lose_and_begin_empty(host, tmp_path)
+    listed = json.loads(host.run("kvd-offsite list -o json 2>/dev/null"))["backups"]
+    assert [(int(each["cluster_id"]), each["keys"]) for each in listed] == [
+        (lost_id, 150), (lost_id, 300), (empty_id, 0), (empty_id, 0)]
+    assert re.fullmatch(r"(\S+: \d+ bytes\n){4}", host.run("kvd-offsite list 2>/dev/null"))
+    on_terminal = host.run("script -qec 'kvd-offsite list 2>/dev/null' /dev/null")
+    assert re.search(rf"{lost}: \d+ bytes, cluster {lost_id}, 300 keys", on_terminal)
+
+    assert f"cluster {lost_id}, 300 keys, backups until {lost}\n" in host.run(FETCH, 2)
+    assert "no label of cluster 7" in host.run(f"{FETCH} 7", 1)
+    assert not list(host.fetched.iterdir())
+    assert f"{lost} is of cluster {lost_id}, 300 keys\n" in host.run(f"{FETCH} {lost_id}")
+    assert os.listdir(host.fetched) == [lost]
+    for named in empty_id, empty:
+        assert f"{empty} is of cluster {empty_id}, 0 keys\n" in host.run(f"{FETCH}2 {named}")
+
+
+def test_a_fetch_finds_the_lost_cluster_without_labels(host, tmp_path):
+    """As releases before 0.13.0 copy."""
+    lost_id, lost, _, _ = lose_and_begin_empty(host, tmp_path, has_labels=False)
+    assert json.loads(host.run("kvd-offsite list -o json"))["backups"][0]["keys"] is None
+    assert f"cluster {lost_id}, 300 keys, backups until {lost}\n" in host.run(FETCH, 2)
+    assert not list(host.fetched.iterdir())
+    assert f"{lost} is of cluster {lost_id}, 300 keys\n" in host.run(f"{FETCH} {lost}")
+
+
+def test_a_fetch_tells_two_clusters_with_one_id_apart(host, tmp_path):
+    _, lost, _, _ = lose_and_begin_empty(host, tmp_path, options=["--cluster-id=7"])
+    for named in "", 7:
+        assert f"under a hundredth of the keys of {lost}" in host.run(f"{FETCH} {named}", 2)
 
 
 def assert_alert(node, folder, fires):

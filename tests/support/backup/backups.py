@@ -24,6 +24,13 @@ def save(endpoints, path, *options, code=0):
     return run(KVCTL, "-e", endpoints, "snapshot", "save", path, *options, code=code)
 
 
+def with_cluster_id(commands, cluster_id):
+    """Fills in the placeholder of the manual."""
+    commands, n = re.subn(r"\bID\b", str(cluster_id), commands)
+    assert n > 0
+    return commands
+
+
 class Restored(Node):
     """A node that began with another one's backup: its id is in what restore printed."""
 

@@ -59,6 +59,7 @@ class S3:
         self.process.wait()
 
     def objects(self):
-        """Returns {name below the remote: its file}, ordered by name."""
+        """Returns {name below the remote: its file}, ordered by name. Labels are left out."""
         return {str(path.relative_to(self.prefix)): path
-                for path in sorted(self.prefix.rglob("*")) if path.is_file()}
+                for path in sorted(self.prefix.rglob("*"))
+                if path.is_file() and path.parent.name != "labels"}
