@@ -329,6 +329,37 @@ tests:
         expr: count by (job) (ALERTS{alertname="KvdNoBackup", alertstate="firing"})
         exp_samples: [{labels: '{job="kvd"}', value: 1}]
 
+  - name: "KvdUnrelatedBackups: reported once, and never"
+    interval: 4m
+    input_series:
+      - {series: 'kvd_unrelated_backup_age_seconds{job="kvd", instance="a"}', values: "+Inf 0+240x400"}
+      - {series: 'kvd_unrelated_backup_age_seconds{job="kvd-alone", instance="a"}', values: "+Inf +Inf"}
+    promql_expr_test:
+      - {eval_time: 3m, expr: 'ALERTS{alertname="KvdUnrelatedBackups"}'}
+      - eval_time: 5m
+        expr: count by (job) (ALERTS{alertname="KvdUnrelatedBackups", alertstate="firing"})
+        exp_samples: [{labels: '{job="kvd"}', value: 1}]
+      - eval_time: 1470m
+        expr: count by (job) (ALERTS{alertname="KvdUnrelatedBackups", alertstate="firing"})
+        exp_samples: [{labels: '{job="kvd"}', value: 1}]
+      - {eval_time: 1510m, expr: 'ALERTS{alertname="KvdUnrelatedBackups"}'}
+
+  - name: "KvdStandbyBehind: it dies and returns, keeps up, or does not exist"
+    interval: 1m
+    input_series:
+      - {series: 'kvd_standby_lag_seconds{job="kvd", instance="a"}', values: "30+60x8 30x3"}
+      - {series: 'kvd_standby_lag_seconds{job="kvd-current", instance="a"}', values: "30x12"}
+      # This node is cut off, and hears of no report.
+      - {series: 'kvd_standby_lag_seconds{job="kvd-current", instance="b"}', values: "30+60x12"}
+      - series: 'kvd_standby_lag_seconds{job="kvd-none", instance="a"}'
+        values: "+Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf"
+    promql_expr_test:
+      - {eval_time: 4m, expr: 'ALERTS{alertname="KvdStandbyBehind", alertstate="firing"}'}
+      - eval_time: 6m
+        expr: count by (job) (ALERTS{alertname="KvdStandbyBehind", alertstate="firing"})
+        exp_samples: [{labels: '{job="kvd"}', value: 1}]
+      - {eval_time: 10m, expr: 'ALERTS{alertname="KvdStandbyBehind"}'}
+
   - name: "KvdCertificateExpires: 40 minutes of lifetime, renewed late"
     interval: 1m
     input_series:

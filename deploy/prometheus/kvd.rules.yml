@@ -216,6 +216,27 @@ groups:
           description: "No backup was saved, or its check or its copy has failed."
           runbook: docs/operations/alerts.md#kvdnobackup
 
+      - alert: KvdUnrelatedBackups
+        # Each backup renews the report, and there is one a day at least.
+        expr: |
+          min by (job) (kvd_unrelated_backup_age_seconds) < 25 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "The backups of {{ $labels.job }} lie beside those of an unrelated cluster"
+          description: "The cluster may have lost all volumes, and begun empty."
+          runbook: docs/operations/alerts.md#kvdunrelatedbackups
+
+      - alert: KvdStandbyBehind
+        # A standby reports every 30 seconds. Without one the lag is infinite.
+        expr: |
+          min by (job) (kvd_standby_lag_seconds) > 120 < +Inf
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby of {{ $labels.job }} is {{ $value | humanizeDuration }} behind"
+          description: "A failover to the other region would lose the writes of that time."
+          runbook: docs/operations/alerts.md#kvdstandbybehind
+
       - alert: KvdCertificateExpires
         # Tools renew with a third of the lifetime left; the alert gives them some time.
         expr: |

@@ -7,7 +7,7 @@ import pytest
 
 from debian import ROOT
 
-DIRECTORIES = ("var/lib/kvd", "var/lib/kvd-backup", "var/log/kvd")
+DIRECTORIES = ("var/lib/kvd", "var/lib/kvd-backup", "var/lib/kvd-standby", "var/log/kvd")
 STEPS = ["prerm upgrade 2", "postrm upgrade 2", "postinst configure 1", "postinst abort-upgrade 2",
          "prerm remove", "postrm remove", "postrm purge"]
 

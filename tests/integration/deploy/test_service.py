@@ -98,7 +98,8 @@ def test_the_timer_starts_a_backup_with_what_is_installed(installed):
 
 
 UNITS = {"kvd.service": ("/bin/kvd ", "RestartSec"), "kvd-backup.service": ("/libexec/kvd-backup", "TimeoutStartSec"),
-         "kvd-backup.timer": (None, "OnCalendar"), "kvd-shard-controller.service": ("/bin/kvctl ", "RestartSec")}
+         "kvd-backup.timer": (None, "OnCalendar"), "kvd-shard-controller.service": ("/bin/kvctl ", "RestartSec"),
+         "kvd-standby.service": ("/bin/kvctl ", "RestartSec")}
 
 
 @pytest.mark.parametrize("name", UNITS)
