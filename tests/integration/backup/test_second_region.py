@@ -1,9 +1,11 @@
 """The commands of docs/operations/standby.md: a failover to west, and the way back to east."""
 
+import json
 import re
 import shutil
 
 import pytest
+from backups import with_cluster_id
 from example_hosts import Hosts
 from kvcluster import ROOT, wait_until
 
@@ -33,6 +35,11 @@ def start_standby(hosts):
     wait_until(lambda: b"from-east" in log.read_bytes(), "the standby has the write")
 
 
+def restore_standby(hosts, host):
+    newest = json.loads(hosts.type_in("kvctl snapshot list standby -o json"))["backups"][-1]
+    return hosts.type_in(with_cluster_id(RESTORE, newest["cluster_id"]), host)
+
+
 def fencing_token(hosts):
     return int(hosts.type_in("kvctl lock job -- printenv KV_FENCING_TOKEN"))
 
@@ -52,7 +59,7 @@ def test_failover_and_failback(hosts, tmp_path):
     for host in EAST:
         hosts.kill(host)
 
-    assert "--node-id 4 " in hosts.type_in(RESTORE, "west1")
+    assert "--node-id 4 " in restore_standby(hosts, "west1")
     hosts.start("west1", START)
     hosts.become(4)
     for host in "west2", "west3":
@@ -73,5 +80,5 @@ def test_failover_and_failback(hosts, tmp_path):
 
     start_standby(hosts)
     hosts.kill("follow")
-    hosts.type_in(RESTORE, "again")
+    restore_standby(hosts, "again")
     assert "from-west" in hosts.type_in("kvd export again")

@@ -5,6 +5,7 @@ import pathlib
 import re
 import subprocess
 
+from backups import with_cluster_id
 from kvcluster import KVCTL, KVD, PATIENCE_S, ROOT, Cluster, kv
 
 BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.MULTILINE | re.DOTALL)
@@ -26,6 +27,7 @@ def test_each_command(tmp_path):
         client = cluster.leader().client()
         assert client.put(b"a", b"1").code == kv.OK
         client.close()
+        commands = with_cluster_id(commands, cluster.leader().ask_status().cluster_id)
         environment = {
             **os.environ,
             "PATH": f"{programs}:{os.environ['PATH']}",
