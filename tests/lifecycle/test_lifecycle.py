@@ -12,6 +12,7 @@ import released
 import released_build
 import sharded
 import steps
+import total_loss
 from ended import SANITIZE
 from life import Life
 
@@ -43,7 +44,7 @@ def test_clients_outlive_each_step(release, seed, package, tmp_path, tmp_path_fa
     released_build.build_once(release)
     released_build.check(release, tmp_path_factory.mktemp("release"))
     with Life(tmp_path, random.Random(seed)) as life:
-        later = list(steps.AFTER_UPGRADE)
+        later = [*steps.AFTER_UPGRADE, total_loss.lose_all_volumes]
         if seed:
             life.chance.shuffle(later)
         life.begin(release, package)
