@@ -344,6 +344,15 @@ def test_a_backup(stored, tmp_path):
 
 
 @of(*LATER)
+def test_a_list_counts_the_keys_of_a_backup(stored, tmp_path):
+    (path,) = (stored / "followed").glob("*.snap")
+    (tmp_path / path.name).symlink_to(path)
+    (listed,) = json.loads(output_of(KVCTL, "snapshot", "list", tmp_path, "-o", "json"))["backups"]
+    assert listed["keys"] > 0
+    assert f", {listed['keys']} keys of " in output_of(KVD, "inspect", "snapshot", path, "--load")
+
+
+@of(*LATER)
 @pytest.mark.parametrize("to", ["revision", "time", "end"])
 def test_a_copy_of_the_log(stored, tmp_path, to):
     """The backup `saved` was made at that revision and time, in the middle of the copy."""
