@@ -6,7 +6,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: kvd
-  labels: {"app.kubernetes.io/name":"kvd"}
+  labels: {"app.kubernetes.io/instance":"kvd","app.kubernetes.io/name":"kvd","app.kubernetes.io/part-of":"kvd"}
 spec:
   maxUnavailable: 1
   selector:
@@ -19,12 +19,12 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: kvd-cluster
-  labels: {"app.kubernetes.io/name":"kvd"}
+  labels: {"app.kubernetes.io/instance":"kvd","app.kubernetes.io/name":"kvd","app.kubernetes.io/part-of":"kvd"}
 data:
   REPLICAS: "3"
   TLS: "off"
   USERS: "false"
-  POD: "b2d4f5c80beaa206"
+  POD: "7220f73160149ff0"
 ---
 # Source: kvd/templates/services.yaml
 # Gives each pod a name in DNS. Pods must find each other before they are ready.
@@ -32,7 +32,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: kvd-peers
-  labels: {"app.kubernetes.io/name":"kvd"}
+  labels: {"app.kubernetes.io/instance":"kvd","app.kubernetes.io/name":"kvd","app.kubernetes.io/part-of":"kvd"}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -48,7 +48,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: kvd
-  labels: {"app.kubernetes.io/name":"kvd"}
+  labels: {"app.kubernetes.io/instance":"kvd","app.kubernetes.io/name":"kvd","app.kubernetes.io/part-of":"kvd"}
 spec:
   selector: {app.kubernetes.io/name: kvd}
   ports:
@@ -60,7 +60,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: kvd
-  labels: {"app.kubernetes.io/name":"kvd"}
+  labels: {"app.kubernetes.io/instance":"kvd","app.kubernetes.io/name":"kvd","app.kubernetes.io/part-of":"kvd"}
 spec:
   serviceName: kvd-peers
   replicas: 3
@@ -70,7 +70,7 @@ spec:
     matchLabels: {app.kubernetes.io/name: kvd}
   template:
     metadata:
-      labels: {"app.kubernetes.io/name":"kvd"}
+      labels: {"app.kubernetes.io/component":"node","app.kubernetes.io/instance":"kvd","app.kubernetes.io/name":"kvd","app.kubernetes.io/part-of":"kvd"}
     spec:
       # The Services would set variables that begin with KVD_, like the options.
       enableServiceLinks: false
@@ -87,17 +87,19 @@ spec:
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels: {app.kubernetes.io/name: kvd}
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: kvd
+              topologyKey: kubernetes.io/hostname
+            weight: 100
       topologySpreadConstraints:
-        - topologyKey: topology.kubernetes.io/zone
-          maxSkew: 1
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels: {app.kubernetes.io/name: kvd}
+      - labelSelector:
+          matchLabels:
+            app.kubernetes.io/name: kvd
+        maxSkew: 1
+        topologyKey: topology.kubernetes.io/zone
+        whenUnsatisfiable: ScheduleAnyway
       containers:
         - name: kvd
           image: "kvd:latest"
@@ -105,9 +107,10 @@ spec:
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
             allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
             capabilities:
-              drop: [ALL]
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
           resources:
             requests: {"cpu":"500m","memory":"1Gi"}
             limits: {"memory":"1Gi"}
@@ -213,25 +216,25 @@ spec:
           # It also passes while the node loads or fetches its data, however long that takes.
           startupProbe:
             httpGet: {path: /livez, port: http}
+            failureThreshold: 900
             periodSeconds: 2
             timeoutSeconds: 2
-            failureThreshold: 900
           # It needs no majority: a restart would not bring the other pods back.
           livenessProbe:
             httpGet: {path: /livez, port: http}
+            failureThreshold: 6
             periodSeconds: 10
             timeoutSeconds: 5
-            failureThreshold: 6
           # The node has the data and reaches a majority. This also works with TLS and users.
           readinessProbe:
             exec:
               command: [kvctl, --local, /var/lib/kvd/data, health]
-            periodSeconds: 3
-            timeoutSeconds: 3
-            # Gives a node that has rejoined the time to become a voter.
-            successThreshold: 3
-            # An election does not take the pods out of the Service.
+            # The successes give a node that has rejoined the time to become a voter. The failures
+            # keep the pods in the Service during an election.
             failureThreshold: 3
+            periodSeconds: 3
+            successThreshold: 3
+            timeoutSeconds: 3
           # The node serves until the proxies have taken its pod out of the Services.
           lifecycle:
             preStop:

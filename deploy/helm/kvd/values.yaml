@@ -1,5 +1,10 @@
 # docs/operations/kubernetes.md has the procedures.
 
+# The name of the objects, which cannot change later. Empty: that of the release, with -kvd appended
+# unless it contains kvd. nameOverride replaces this word.
+fullnameOverride: ""
+nameOverride: ""
+
 # 1, 3 or 5 nodes. Change the number with helm upgrade, and never with kubectl scale.
 replicas: 3
 
@@ -16,8 +21,11 @@ image:
   repository: ""
   # Empty: the version of the chart.
   tag: ""
+  # Optional: the part before the repository, and sha256:DIGITS after the tag.
+  registry: ""
+  digest: ""
   pullPolicy: IfNotPresent
-  # Names of Secrets.
+  # Names of Secrets. The value imagePullSecrets adds to them.
   pullSecrets: []
 
 # Each node requests both, and is limited to the memory. The first start derives the data limit
@@ -33,15 +41,32 @@ storage:
   # Empty: the default StorageClass.
   className: ""
 
-# The Service for clients. It also takes loadBalancerClass and externalTrafficPolicy.
+# The Service for clients. It also takes clusterIP, externalIPs, externalTrafficPolicy,
+# internalTrafficPolicy, loadBalancerClass, loadBalancerIP, sessionAffinity and sessionAffinityConfig.
 service:
   # Empty is ClusterIP. NodePort and LoadBalancer need users, client certificates or source ranges.
   type: ""
   annotations: {}
   loadBalancerSourceRanges: []
+  # Also those of the Service NAME-shards. The pods keep their ports.
+  ports: {client: 4700, redis: 4703, sentinel: 26379}
+  # By the same names. Absent: Kubernetes chooses.
+  nodePorts: {}
+  # For example [{name: http, port: 4702}].
+  extraPorts: []
+  # The Service NAME-peers.
+  headless:
+    annotations: {}
 
 # A node serves for this long after the deletion of its pod, while the proxies take it out.
 preStopSleepSeconds: 5
+# null: 30 more than that.
+terminationGracePeriodSeconds: null
+
+# The timing of the nodes' probes, for example {periodSeconds: 5, failureThreshold: 12}.
+startupProbe: {}
+livenessProbe: {}
+readinessProbe: {}
 
 # Opens port 26379, which answers as a Redis Sentinel. StackExchange.Redis needs it to fail over.
 sentinel: false
@@ -52,6 +77,19 @@ options: {}
 # Settings of the cluster, for example {history-age: 1h}. A Job applies them, and restarts no node.
 # A setting that you remove here keeps its value.
 settings: {}
+
+# A hook runs kvctl apply as root after each install, upgrade and rollback. If it fails, Helm fails.
+apply:
+  # Users, roles, quotas, protected prefixes and settings, as a map or as the text of a file:
+  #   users:
+  #     shop: {roles: [shop], passwords: [{file: /run/secrets/shop/password}, {env: SHOP_NEXT}]}
+  # document: {}
+  # Deletes what the document lacks.
+  prune: false
+  # Names of Secrets. Each key is the file /run/secrets/SECRET/KEY.
+  secrets: []
+  # Names of Secrets. Each key is a variable.
+  envSecrets: []
 
 tls:
   # A Secret with tls.crt and tls.key turns on TLS for clients and between the nodes.
@@ -122,6 +160,8 @@ networkPolicy:
     - podSelector: {}
   # The sources that reach the HTTP port, such as Prometheus.
   monitoring: []
+  # Further rules, such as for the port of a sidecar.
+  extraIngress: []
 
 # "preferred" or "required". Pods stay pending if a requirement cannot be met.
 spread:
@@ -130,8 +170,25 @@ spread:
   # Evenly over three or more zones.
   zones: preferred
 
-# For all objects and pods, but not for the nodes' claims. The chart's own labels win.
+# podAntiAffinity replaces spread.hosts, and the constraints replace spread.zones. Leave out their
+# labelSelector: it is then that of the nodes of the same shard. Other pods get only nodeAffinity.
+affinity: {}
+topologySpreadConstraints: []
+
+# For the pods of the nodes. They can mount the volume "data" and extraVolumes. The values
+# extraInitContainers and sidecars add to them.
+initContainers: []
+extraContainers: []
+
+# For all objects and pods, but not for the nodes' claims. The labels of selectors win.
 commonLabels: {}
+# For all objects; for the StatefulSets and the Deployment.
+commonAnnotations: {}
+workloadAnnotations: {}
+# Further objects, as maps or texts. They may use templates.
+extraDeploy: []
+# For the names in the certificate of cert-manager.
+clusterDomain: cluster.local
 
 # The rest is for all pods: the nodes, the Jobs and the controllers.
 serviceAccount:
@@ -144,10 +201,21 @@ serviceAccount:
 podSecurityContext: {}
 # Leaves out these three ids, so that OpenShift assigns them.
 openshift: false
+# Each field replaces that of the chart's containers. It is also named securityContext.
+containerSecurityContext: {}
+# Items of env and envFrom, for the chart's containers but that of the hook NAME-prepare. The values
+# extraEnvVars, env (a map), extraEnvVarsCM and extraEnvVarsSecret (a name each) add to them.
+extraEnv: []
+extraEnvFrom: []
 extraVolumes: []
 extraVolumeMounts: []
 podLabels: {}
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
+runtimeClassName: ""
+schedulerName: ""
+hostAliases: []
+dnsPolicy: ""
+dnsConfig: {}
 podAnnotations: {}

@@ -10,12 +10,13 @@ import namespaces
 import pytest
 import released_build
 import yaml
-from helm_chart import IMAGE, LOCAL, PASSWORD, Release, render, specs
+from helm_chart import (COMMON_VALUES, IMAGE, LOCAL, PASSWORD, QUICKLY, Release, released_chart,
+                        render, specs, templates)
 from control_plane import CHART, ControlPlane, Namespace
 from kubelet import Kubelet
 from kvcluster import KVCTL, LONG, ROOT
 from monitoring import PROMTOOL
-from released import ELEVENTH, TENTH
+from released import ELEVENTH, TENTH, TWELFTH, name_of
 from s3 import S3, age_key
 
 MANIFESTS = ROOT / "deploy" / "kubernetes"
@@ -41,12 +42,6 @@ def plane(tmp_path_factory):
 @pytest.fixture
 def namespace(plane):
     return Namespace(plane, f"orders{next(NUMBERS)}")
-
-
-def templates(objects):
-    jobs = [each["jobTemplate"]["spec"] for each in specs(objects, "CronJob")]
-    rest = [each for kind in ("StatefulSet", "Deployment", "Job") for each in specs(objects, kind)]
-    return [each["template"] for each in rest + jobs]
 
 
 # ---------------------------------------------------------------- objects
@@ -175,7 +170,9 @@ def test_the_network_policy_without_clients_admits_only_nodes_and_jobs(namespace
                 for source in rule["from"]
                 if source["podSelector"]["matchLabels"].items() <= labels.items()}
 
-    assert policy["podSelector"]["matchLabels"] == node and 4701 in ports_for(node)
+    assert [policy["podSelector"]["matchLabels"].items() <= labels.items()
+            for labels in (node, hook, backup)] == [True, False, False]
+    assert 4701 in ports_for(node)
     assert ports_for(hook) == ports_for(backup) == {4700} and not ports_for({"app": "shop"})
 
 
@@ -210,6 +207,59 @@ def test_the_network_policy_without_clients_admits_only_nodes_and_jobs(namespace
 ])
 def test_wrong_values_are_refused(plane, values, complaint):
     assert complaint in plane.run("helm", "template", CHART, IMAGE, f"--set={values}", fails=True)
+
+
+@pytest.mark.parametrize("shards", [0, 2])
+@pytest.mark.parametrize("former", [ELEVENTH, TWELFTH], ids=name_of)
+def test_each_released_chart_upgrades_to_the_common_values(namespace, tmp_path, former, shards):
+    """The API server refuses a change of a selector, of a claim's template and of a Job's pod."""
+    def upgrade(*words, **keywords):
+        return namespace.helm("upgrade", "kvd", CHART, "--reuse-values", "--no-hooks", QUICKLY,
+                              *words, **keywords)
+
+    def read(kinds, *path):
+        objects = json.loads(namespace.kubectl("get", kinds, "-ojson"))["items"]
+        return [[each["metadata"]["uid"], *map(each["spec"].get, path)] for each in objects]
+
+    def fixed():
+        return read("statefulsets,deployments,services,poddisruptionbudgets,networkpolicies",
+                    "selector", "podSelector", "volumeClaimTemplates")
+
+    namespace.helm("install", "kvd", released_chart(former, tmp_path), IMAGE, QUICKLY,
+                   f"--set=shards={shards},backup.claim=b,networkPolicy.enabled=true,{SECURE}",
+                   *["--set=settings.voters=3"] * (former == TWELFTH))
+    before = fixed()
+    for value in "fullnameOverride=store", "nameOverride=store":
+        assert "set fullnameOverride=kvd," in upgrade(f"--set={value}", fails=True)
+    upgrade()
+    assert fixed() == before
+    assert "by an empty one" in upgrade("--set=fullnameOverride=store", fails=True)
+    upgrade(f"--values={COMMON_VALUES}", "--set=fullnameOverride=kvd")
+    assert fixed() == before
+    assert [(port["port"], port["targetPort"]) for port in namespace.get("services/kvd")["spec"][
+        "ports"]] == [(2379, "client"), (6379, "redis"), (4702, 4702)]
+    namespace.helm("rollback", "kvd", "1", "--no-hooks")
+    assert fixed() == before
+
+
+def test_the_api_server_accepts_the_common_values(namespace):
+    for values in "shards=2,backup.claim=b", "restore.claim=b":
+        text = namespace.helm("template", "kvd", CHART, IMAGE, f"--values={COMMON_VALUES}",
+                              f"--set={SECURE},networkPolicy.enabled=true,{values}")
+        namespace.kubectl(*APPLY, "--dry-run=server", "-f-", input=text)
+
+
+def test_a_parent_chart_gets_a_second_cluster(namespace, tmp_path):
+    shutil.copytree(CHART, tmp_path / "charts/kvd")
+    names = ["cache", "locks"]
+    for count in 1, 2:
+        (tmp_path / "Chart.yaml").write_text(json.dumps({
+            "apiVersion": "v2", "name": "shop", "version": "1.0.0",
+            "dependencies": [{"name": "kvd", "version": "*", "alias": name}
+                             for name in names[:count]]}))
+        namespace.helm("upgrade", "--install", "shop", tmp_path, "--no-hooks", QUICKLY, *(
+            f"--set={name}.nameOverride={name},{name}.image.repository=kvd" for name in names))
+    assert namespace.get("services/shop-cache") and namespace.get("services/shop-locks")
 
 
 # ---------------------------------------------------------------- pods
@@ -439,11 +489,9 @@ def lose_all_but_the_key(release, s3, restore):
 
 
 def test_a_release_of_the_former_chart_gets_the_new_values(release, s3, tmp_path):
-    archive = subprocess.check_output(["git", "archive", ELEVENTH.commit, "deploy"], cwd=ROOT)
-    subprocess.run(["tar", "-x"], input=archive, cwd=tmp_path, check=True)
     size = 3 if LONG else 1
     release.install(f"replicas={size},{SECURE},monitoring.podMonitor=true,"
-                    "monitoring.loginSecret=root", chart=tmp_path / "deploy/helm/kvd")
+                    "monitoring.loginSecret=root", chart=released_chart(ELEVENTH, tmp_path))
     release.settle(size)
     with release.replacing(*range(size)):
         release.upgrade("backup.claim=backups")  # all newer values are absent

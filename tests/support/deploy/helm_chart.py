@@ -5,11 +5,12 @@ import itertools
 import json
 import pathlib
 import re
+import subprocess
 
 import yaml
 from certs import CLIENT, Authority
 from control_plane import CHART, PATIENCE_S
-from kvcluster import wait_until
+from kvcluster import ROOT, wait_until
 
 IMAGE = "--set=image.repository=kvd"
 PASSWORD = "a $word of 'root'"
@@ -18,6 +19,7 @@ LOCAL = "--local=/var/lib/kvd/data"
 STEPS = itertools.count()
 # The API server validates the objects too, at a fraction of the cost.
 QUICKLY = "--disable-openapi-validation"
+COMMON_VALUES = ROOT / "tests/integration/deploy/common_values.yaml"
 
 
 def render(namespace, values, name="kvd", chart=CHART):
@@ -27,6 +29,18 @@ def render(namespace, values, name="kvd", chart=CHART):
 
 def specs(objects, kind):
     return [each["spec"] for each in objects if each["kind"] == kind]
+
+
+def templates(objects):
+    jobs = [each["jobTemplate"]["spec"] for each in specs(objects, "CronJob")]
+    rest = [each for kind in ("StatefulSet", "Deployment", "Job") for each in specs(objects, kind)]
+    return [each["template"] for each in rest + jobs]
+
+
+def released_chart(release, folder):
+    archive = subprocess.check_output(["git", "archive", release.commit, "deploy"], cwd=ROOT)
+    subprocess.run(["tar", "-x"], input=archive, cwd=folder, check=True)
+    return folder / "deploy/helm/kvd"
 
 
 class Release:

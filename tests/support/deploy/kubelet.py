@@ -93,7 +93,7 @@ class Pod:
             ((kind, source),) = each.items()
             read = self.namespace.secret if kind == "secret" else self.namespace.config_map
             data = read(source["name"])
-            for item in source["items"]:
+            for item in source.get("items", [{"key": key, "path": key} for key in data]):
                 if item["key"] in data or not source.get("optional"):
                     (path / item["path"]).write_text(data[item["key"]])
                     (path / item["path"]).chmod(volume["projected"]["defaultMode"])

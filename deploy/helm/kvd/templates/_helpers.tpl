@@ -4,7 +4,9 @@ may be absent, and has its default in the templates too.
 */}}
 
 {{- define "kvd.release" -}}
-{{ .Release.Name }}{{ if not (contains "kvd" .Release.Name) }}-kvd{{ end }}
+{{- $chart := .Values.nameOverride | default "kvd" }}
+{{- with .Values.fullnameOverride }}{{ . }}
+{{- else }}{{ .Release.Name }}{{ if not (contains $chart .Release.Name) }}-{{ $chart }}{{ end }}{{ end }}
 {{- end }}
 
 {{/*
@@ -27,23 +29,65 @@ the name of a release without shards, which can thus become that shard.
 {app.kubernetes.io/name: {{ include "kvd.name" . }}}
 {{- end }}
 
-{{/* Those of an object. The chart's own labels win, because the selectors need them. */}}
-{{- define "kvd.labels" -}}
-{{ merge (include "kvd.selector" . | fromYaml) (.Values.commonLabels | default dict) | toJson }}
+{{/* No selector has these labels, so the user's labels may replace them. */}}
+{{- define "kvd.standardLabels" -}}
+{{- $tag := .Values.image.tag | default .Chart.AppVersion | splitList "@" | first | trunc 63 -}}
+app.kubernetes.io/instance: {{ quote .Release.Name }}
+app.kubernetes.io/managed-by: {{ quote .Release.Service }}
+app.kubernetes.io/part-of: {{ include "kvd.release" . | quote }}
+app.kubernetes.io/version: {{ regexReplaceAll "[^-._a-zA-Z0-9]" $tag "_" | trimAll "-._" | quote }}
 {{- end }}
 
-{{/* Takes the context, then the names of the templates with the pod's own labels. */}}
+{{/*
+Those of an object. The selector's label wins. Pods lack helm.sh/chart, so that a new version of the
+chart does not replace them by itself.
+*/}}
+{{- define "kvd.labels" -}}
+{{- $chart := dict "helm.sh/chart" (print .Chart.Name "-" .Chart.Version | replace "+" "_" | trunc 63 | trimAll "-._") -}}
+{{ merge (include "kvd.selector" . | fromYaml) (.Values.commonLabels | default dict) (include "kvd.standardLabels" . | fromYaml) $chart | toJson }}
+{{- end }}
+
+{{/* The labels and annotations of an object. Takes the context, then the object's own annotations. */}}
+{{- define "kvd.metadata" -}}
+{{- $annotations := dict }}
+{{- range append (rest .) (first .).Values.commonAnnotations }}
+{{- $annotations = merge $annotations (. | default dict) }}
+{{- end -}}
+labels: {{ include "kvd.labels" (first .) }}
+{{- with $annotations }}
+annotations: {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{/*
+Takes the context, then the names of the templates with the pod's own labels. Other pods than nodes
+have their component in their name label, because the Services select by that label.
+*/}}
 {{- define "kvd.podMetadata" -}}
 {{- $values := (first .).Values }}
 {{- $labels := dict }}
 {{- range rest . }}
 {{- $labels = merge $labels (include . (first $) | fromYaml) }}
-{{- end -}}
+{{- end }}
+{{- $standard := include "kvd.standardLabels" (first .) | fromYaml }}
+{{- $_ := set $standard "app.kubernetes.io/component" "node" }}
+{{- $_ = set $standard "app.kubernetes.io/name" (print (include "kvd.release" (first .)) "-" (get $labels "app.kubernetes.io/component")) -}}
 metadata:
-  labels: {{ merge $labels ($values.podLabels | default dict) ($values.commonLabels | default dict) | toJson }}
+  labels: {{ merge $labels ($values.podLabels | default dict) ($values.commonLabels | default dict) $standard | toJson }}
   {{- with $values.podAnnotations }}
   annotations: {{ toJson . }}
   {{- end }}
+{{- end }}
+
+{{/* The annotations of a hook. Takes its events. */}}
+{{- define "kvd.hook" -}}
+helm.sh/hook: {{ . }}
+helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+{{- end }}
+
+{{- define "kvd.jobHook" -}}
+{{ include "kvd.hook" . }}
+helm.sh/hook-output-log-policy: hook-failed
 {{- end }}
 
 {{/* The Services and the disruption budget must not select the pods of Jobs. */}}
@@ -101,7 +145,7 @@ metadata:
 {{- if not .Values.openshift }}
 {{- $fields = merge $fields (dict "runAsUser" 10001 "runAsGroup" 10001 "fsGroup" 10001) }}
 {{- end }}
-{{- range $field, $value := .Values.podSecurityContext }}
+{{- range $field, $value := omit (.Values.podSecurityContext | default dict) "enabled" }}
 {{- $fields = set $fields $field $value }}
 {{- end }}
 {{- toYaml $fields }}
@@ -117,13 +161,23 @@ serviceAccountName: {{ quote . }}
 {{- end }}
 securityContext:
   {{- include "kvd.securityContext" . | nindent 2 }}
-{{- with .Values.image.pullSecrets }}
-imagePullSecrets:
-  {{- range . }}
-  - name: {{ quote . }}
-  {{- end }}
+{{- $secrets := list }}
+{{- range concat (.Values.image.pullSecrets | default list) (.Values.imagePullSecrets | default list) }}
+{{- $secrets = append $secrets (kindIs "string" . | ternary (dict "name" .) .) }}
 {{- end }}
-{{- range $field, $value := pick .Values "nodeSelector" "tolerations" "priorityClassName" }}
+{{- with $secrets }}
+imagePullSecrets: {{ uniq . | toJson }}
+{{- end }}
+{{- include "kvd.fields" (pick .Values "nodeSelector" "tolerations" "priorityClassName" "runtimeClassName" "schedulerName" "hostAliases" "dnsPolicy" "dnsConfig") }}
+{{- /* A rule about other pods is meant for the nodes, and could leave a Job without a host. */}}
+{{- if and (.Values.affinity).nodeAffinity (not .isNode) }}
+affinity: {{ pick .Values.affinity "nodeAffinity" | toJson }}
+{{- end }}
+{{- end }}
+
+{{/* Takes a map. Renders each field that is not empty, after a line break. */}}
+{{- define "kvd.fields" -}}
+{{- range $field, $value := . }}
 {{- if $value }}
 {{ $field }}: {{ toJson $value }}
 {{- end }}
@@ -140,14 +194,56 @@ spec:
 
 {{/* The fields that all containers share. */}}
 {{- define "kvd.container" -}}
-image: {{ print .Values.image.repository ":" (.Values.image.tag | default .Chart.AppVersion) | quote }}
+{{- $image := print (list .Values.image.registry .Values.image.repository | compact | join "/") ":" (.Values.image.tag | default .Chart.AppVersion) -}}
+image: {{ list $image .Values.image.digest | compact | join "@" | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 terminationMessagePolicy: FallbackToLogsOnError
+{{- $fields := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) }}
+{{- range list .Values.securityContext .Values.containerSecurityContext }}
+{{- range $field, $value := omit (. | default dict) "enabled" }}
+{{- $fields = set $fields $field $value }}
+{{- end }}
+{{- end }}
 securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities:
-    drop: [ALL]
+  {{- toYaml $fields | nindent 2 }}
+{{- end }}
+
+{{/*
+The user's variables, as items of env. Each is after a line break. The hook before an upgrade gets
+none: their Secrets may not exist yet.
+*/}}
+{{- define "kvd.extraEnv" -}}
+{{- range $name, $value := .Values.env }}
+{{- if not (kindIs "invalid" $value) }}
+- {{ dict "name" $name "value" (include "kvd.word" $value) | toJson }}
+{{- end }}
+{{- end }}
+{{- range concat (.Values.extraEnv | default list) (.Values.extraEnvVars | default list) }}
+- {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{/* The field envFrom, after a line break. Takes the context, then the container's own Secrets. */}}
+{{- define "kvd.envFrom" -}}
+{{- $values := (first .).Values }}
+{{- $sources := $values.extraEnvFrom | default list }}
+{{- with $values.extraEnvVarsCM }}
+{{- $sources = append $sources (dict "configMapRef" (dict "name" .)) }}
+{{- end }}
+{{- range prepend (rest .) $values.extraEnvVarsSecret | compact }}
+{{- $sources = append $sources (dict "secretRef" (dict "name" .)) }}
+{{- end }}
+{{- include "kvd.fields" (dict "envFrom" $sources) }}
+{{- end }}
+
+{{/* The ports of the Services for clients, by name. */}}
+{{- define "kvd.ports" -}}
+{{- $ports := (.Values.service).ports | default dict -}}
+client: {{ $ports.client | default 4700 }}
+redis: {{ $ports.redis | default 4703 }}
+{{- if .Values.sentinel }}
+sentinel: {{ $ports.sentinel | default 26379 }}
+{{- end }}
 {{- end }}
 
 {{/* Takes the text of a script. The container's args are its arguments. */}}
@@ -215,6 +311,7 @@ resources:
 {{- define "kvd.jobEnv" -}}
 - {name: KVCTL_ENDPOINTS, value: {{ include "kvd.endpoints" . | quote }}}
 {{- include "kvd.login" . }}
+{{- if not .isHook }}{{ include "kvd.extraEnv" . }}{{ end }}
 {{- end }}
 
 {{/*

@@ -3,7 +3,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   name: {{ include "kvd.name" . }}-backup
-  labels: {{ include "kvd.labels" . }}
+  {{- include "kvd.metadata" (list .) | nindent 2 }}
 spec:
   schedule: {{ quote .Values.backup.schedule }}
   concurrencyPolicy: Forbid
@@ -30,10 +30,7 @@ spec:
                   echo "backup.remote and backup.noHistory need an image of 0.12.0 or newer: change image.tag" >&2
                   exit 1
               {{- end }}
-              {{- if .Values.backup.remote }}
-              envFrom:
-                - secretRef: {name: {{ quote .Values.backup.rcloneSecret }}}
-              {{- end }}
+              {{- include "kvd.envFrom" (list . (and .Values.backup.remote .Values.backup.rcloneSecret)) | indent 14 }}
               env:
                 - {name: KVD_BACKUP_DIR, value: /backups}
                 - {name: KVD_BACKUP_KEEP, value: {{ int .Values.backup.keep | quote }}}

@@ -1,13 +1,13 @@
 {{- if .Values.tls.certManager.enabled }}
 {{- $name := include "kvd.name" . }}
-{{- $labels := include "kvd.labels" . }}
+{{- $domain := .Values.clusterDomain | default "cluster.local" }}
 {{- $issuer := .Values.tls.certManager.issuerRef | default (dict "name" (print $name "-ca")) | toJson }}
 {{- $namespace := .Release.Namespace -}}
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
   name: {{ $name }}
-  labels: {{ $labels }}
+  {{- include "kvd.metadata" (list .) | nindent 2 }}
 spec:
   secretName: {{ include "kvd.tlsSecret" . }}
   issuerRef: {{ $issuer }}
@@ -18,7 +18,7 @@ spec:
     - {{ $name }}
     - {{ $name }}.{{ $namespace }}
     - {{ $name }}.{{ $namespace }}.svc
-    - {{ $name }}.{{ $namespace }}.svc.cluster.local
+    - {{ $name }}.{{ $namespace }}.svc.{{ $domain }}
     # For kubectl port-forward.
     - localhost
     # All five pods, so that a resize needs no new certificate.
@@ -32,7 +32,7 @@ spec:
     - {{ $name }}-shards
     - {{ $name }}-shards.{{ $namespace }}
     - {{ $name }}-shards.{{ $namespace }}.svc
-    - {{ $name }}-shards.{{ $namespace }}.svc.cluster.local
+    - {{ $name }}-shards.{{ $namespace }}.svc.{{ $domain }}
     {{- end }}
     {{- range .Values.tls.certManager.dnsNames }}
     - {{ quote . }}
@@ -43,7 +43,7 @@ apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
   name: {{ $name }}-client
-  labels: {{ $labels }}
+  {{- include "kvd.metadata" (list .) | nindent 2 }}
 spec:
   secretName: {{ include "kvd.clientSecret" . }}
   issuerRef: {{ $issuer }}
@@ -59,7 +59,7 @@ apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
   name: {{ $name }}-ca
-  labels: {{ $labels }}
+  {{- include "kvd.metadata" (list .) | nindent 2 }}
 spec:
   ca: {secretName: {{ $name }}-ca}
 ---
@@ -67,7 +67,7 @@ apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
   name: {{ $name }}-ca
-  labels: {{ $labels }}
+  {{- include "kvd.metadata" (list .) | nindent 2 }}
 spec:
   isCA: true
   commonName: {{ $name }}-ca
@@ -81,7 +81,7 @@ apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
   name: {{ $name }}-self-signed
-  labels: {{ $labels }}
+  {{- include "kvd.metadata" (list .) | nindent 2 }}
 spec:
   selfSigned: {}
 {{- end }}

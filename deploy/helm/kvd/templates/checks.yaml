@@ -3,13 +3,21 @@
 {{- $restores := include "kvd.restores" . }}
 {{- with .Values }}
 {{- if not (regexMatch "^[a-z][-a-z0-9]{0,39}$" $name) }}
-{{- fail (printf "the name %q must begin with a letter, and have no dot and at most 40 characters: choose another release name" $name) }}
+{{- fail (printf "the name %q must begin with a letter, and have no dot and at most 40 characters: choose another release name, or set fullnameOverride" $name) }}
+{{- end }}
+{{- range $theirs, $ours := dict "replicaCount" "replicas" "persistence" "storage" "dataStorage" "storage" "podAntiAffinityPreset" "spread.hosts" }}
+{{- if hasKey $.Values $theirs }}
+{{- fail (printf "the chart has no value %s: set %s" $theirs $ours) }}
+{{- end }}
 {{- end }}
 {{- if not .image.repository }}
 {{- fail "image.repository is required, because no image is published: build deploy/Dockerfile, and push it to your registry" }}
 {{- end }}
 {{- if regexMatch "[:@][^/]*$" .image.repository }}
 {{- fail "image.repository has a tag or a digest: move it to image.tag, as TAG or TAG@DIGEST" }}
+{{- end }}
+{{- if and .image.digest (contains "@" (.image.tag | default "")) }}
+{{- fail "image.tag has a digest: remove that, or image.digest" }}
 {{- end }}
 {{- if and (hasSuffix "Mi" .memory) (lt (trimSuffix "Mi" .memory | int) 128) }}
 {{- fail "memory must be at least 128Mi" }}
@@ -77,7 +85,7 @@
 {{- end }}
 {{- $volumes := list }}
 {{- range .extraVolumes }}
-{{- if has .name (list "data" "secrets" "backups") }}
+{{- if or (has .name (list "data" "secrets" "backups")) (and ($.Values.apply).document (regexMatch "^apply(-[0-9]+)?$" .name)) }}
 {{- fail (printf "the chart has a volume %q: choose another name in extraVolumes" .name) }}
 {{- end }}
 {{- $volumes = append $volumes .name }}
@@ -87,9 +95,96 @@
 {{- fail (printf "extraVolumeMounts names the volume %q: add it to extraVolumes" .name) }}
 {{- end }}
 {{- end }}
+{{- $managed := "(node-id|cluster(-id)?|members|(re)?join|replaces|stay|sharded|data-dir|.*-listen|(peer|client|redis)-address|(peer-)?tls(-cert|-key|-ca|-client-cert)?|root-password-file)" }}
 {{- range $option, $_ := .options }}
-{{- if regexMatch "^(node-id|cluster(-id)?|members|(re)?join|replaces|stay|sharded|data-dir|.*-listen|(peer|client|redis)-address|(peer-)?tls(-cert|-key|-ca|-client-cert)?|root-password-file)$" $option }}
+{{- if regexMatch (print "^" $managed "$") $option }}
 {{- fail (printf "options.%s is managed by the chart: remove it" $option) }}
+{{- end }}
+{{- end }}
+{{- $variables := list }}
+{{- range include "kvd.extraEnv" $ | fromYamlArray }}
+{{- if has .name (list "KVD_OPEN_TO" "KVD_REDIS_WIDE") }}
+{{- fail (printf "the chart sets the variable %s: set options.%s instead" .name (trimPrefix "KVD_" .name | lower | replace "_" "-")) }}
+{{- end }}
+{{- if regexMatch (print "^(KVD_" (upper $managed | replace "-" "_") "|KVD_BACKUP_(DIR|KEEP|NO_HISTORY|REMOTE|RECIPIENTS|IDENTITY)|KVCTL_(ENDPOINTS|CA|CERT|KEY|USER|PASSWORD_FILE)|POD_(NAME|NAMESPACE|UID)|REPLICAS|SHARDS|SETTINGS|IS_INSTALL|BACKUP_NAME)$") .name }}
+{{- fail (printf "the variable %s is managed by the chart: remove it from extraEnv, extraEnvVars or env" .name) }}
+{{- end }}
+{{- if has .name $variables }}
+{{- fail (printf "extraEnv, extraEnvVars and env name the variable %s twice: remove one" .name) }}
+{{- end }}
+{{- $variables = append $variables .name }}
+{{- end }}
+
+{{- $pod := (include "kvd.statefulSet" $ | fromYaml).spec.template.spec }}
+{{- $containers := list }}
+{{- $volumes = list "data" }}
+{{- range $pod.volumes }}
+{{- $volumes = append $volumes .name }}
+{{- end }}
+{{- range $container := concat $pod.containers ($pod.initContainers | default list) }}
+{{- if has .name $containers }}
+{{- fail (printf "a node's pod has two containers %q: choose another name in extraContainers or initContainers" .name) }}
+{{- end }}
+{{- $containers = append $containers .name }}
+{{- range .volumeMounts }}
+{{- if not (has .name $volumes) }}
+{{- fail (printf "the container %q mounts the volume %q: add it to extraVolumes" $container.name .name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- range $id := list "runAsUser" "runAsGroup" }}
+{{- with get (first $pod.containers).securityContext $id }}
+{{- if ne (int .) (get $pod.securityContext $id | int) }}
+{{- fail (printf "the volumes belong to the ids of the pod: move %s to podSecurityContext" $id) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if le (int $pod.terminationGracePeriodSeconds) (hasKey . "preStopSleepSeconds" | ternary .preStopSleepSeconds 5 | int) }}
+{{- fail "a node would be killed before it hands over its leadership: set terminationGracePeriodSeconds above preStopSleepSeconds" }}
+{{- end }}
+{{- if and (.affinity).podAntiAffinity (eq .spread.hosts "required") }}
+{{- fail "affinity.podAntiAffinity replaces spread.hosts=required: set one" }}
+{{- end }}
+{{- if and .topologySpreadConstraints (eq .spread.zones "required") }}
+{{- fail "topologySpreadConstraints replaces spread.zones=required: set one" }}
+{{- end }}
+
+{{- $service := .service | default dict }}
+{{- range $field := list "port" "nodePort" }}
+{{- if hasKey $service $field }}
+{{- fail (printf "the Service has several ports: replace service.%s by service.%ss.client or service.%ss.redis" $field $field $field) }}
+{{- end }}
+{{- end }}
+{{- if and $service.externalIPs (not (or .rootPasswordSecret .tls.requireClientCert)) }}
+{{- fail "service.externalIPs would open all data to hosts outside: set rootPasswordSecret or tls.requireClientCert" }}
+{{- end }}
+{{- if and ($service.nodePorts | default dict | values | compact) (not (has $service.type (list "NodePort" "LoadBalancer"))) }}
+{{- fail "service.nodePorts needs service.type=NodePort or LoadBalancer" }}
+{{- end }}
+{{- $ports := include "kvd.ports" $ | fromYaml }}
+{{- range $service.extraPorts }}
+{{- if hasKey $ports .name }}
+{{- fail (printf "the Service has two ports %q: choose another name in service.extraPorts" .name) }}
+{{- end }}
+{{- $ports = set $ports .name .port }}
+{{- end }}
+{{- $numbers := dict }}
+{{- range $port, $number := $ports }}
+{{- with get $numbers (toString $number) }}
+{{- fail (printf "the Service's ports %s and %s are both %v: change service.ports or service.extraPorts" . $port $number) }}
+{{- end }}
+{{- $numbers = set $numbers (toString $number) $port }}
+{{- end }}
+
+{{- $apply := .apply | default dict }}
+{{- if and (or $apply.prune $apply.secrets $apply.envSecrets) (not $apply.document) }}
+{{- fail "apply.prune, apply.secrets and apply.envSecrets need apply.document" }}
+{{- end }}
+{{- with $apply.document }}
+{{- range $setting, $_ := (include "kvd.document" . | fromYaml).settings }}
+{{- if not (kindIs "invalid" (index ($.Values.settings | default dict) (toString $setting))) }}
+{{- fail (printf "two Jobs would set %s: remove it from settings or from apply.document" $setting) }}
+{{- end }}
 {{- end }}
 {{- end }}
 
@@ -100,6 +195,16 @@
 {{- with (lookup "v1" "Secret" $namespace $ca.name).data }}
 {{- if not (get . $ca.key) }}
 {{- fail (printf "the Secret %s has no %s: name the CA by tls.caSecret, tls.caConfigMap or tls.caKey" $ca.name $ca.key) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- /* A parent chart may have this one twice, under two aliases. Charts before 0.13.0 lack the label. */}}
+{{- if and $.Release.IsUpgrade (not (lookup "v1" "Service" $namespace (print $name "-peers"))) }}
+{{- range (lookup "v1" "Service" $namespace "").items }}
+{{- $former := dig "metadata" "labels" "app.kubernetes.io/name" "" . }}
+{{- $isOurs := and (eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" .) $.Release.Name) (regexMatch (print "^" $.Chart.Name "-[0-9]+[.]") (dig "metadata" "labels" "helm.sh/chart" (print $.Chart.Name "-0.") .)) }}
+{{- if and $isOurs (eq .metadata.name (print $former "-peers")) (contains "\"port\":4701," (toJson .spec.ports)) }}
+{{- fail (printf "the name %s would replace the cluster %s by an empty one: set fullnameOverride=%s, or restore a backup into a new release" $name $former $former) }}
 {{- end }}
 {{- end }}
 {{- end }}

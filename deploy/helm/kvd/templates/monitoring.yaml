@@ -7,6 +7,7 @@ kind: PodMonitor
 metadata:
   name: {{ $name }}
   labels: {{ $labels }}
+  annotations: {{ .Values.commonAnnotations | default dict | toJson }}
 spec:
   selector:
     matchLabels: {{ include (empty .Values.shards | ternary "kvd.selector" "kvd.shardLabels") . }}
@@ -64,6 +65,7 @@ kind: PrometheusRule
 metadata:
   name: {{ $name }}
   labels: {{ $labels }}
+  annotations: {{ .Values.commonAnnotations | default dict | toJson }}
 spec:
   {{- toYaml $rules | nindent 2 }}
 {{- end }}

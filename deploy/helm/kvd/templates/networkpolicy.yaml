@@ -6,7 +6,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: {{ include "kvd.name" . }}
-  labels: {{ include "kvd.labels" . }}
+  {{- include "kvd.metadata" (list .) | nindent 2 }}
 spec:
   podSelector:
     matchLabels: {{ $selector }}
@@ -35,6 +35,9 @@ spec:
     {{- with .Values.networkPolicy.monitoring }}
     - ports: [{port: 4702}]
       from: {{ toJson . }}
+    {{- end }}
+    {{- range .Values.networkPolicy.extraIngress }}
+    - {{ toJson . }}
     {{- end }}
 {{- end }}
 {{- end }}

@@ -1,15 +1,14 @@
 {{- include "kvd.eachShard" (list "kvd.nodes" .) }}
 {{- define "kvd.nodes" }}
 {{- if not (include "kvd.restores" .) }}
-{{- $name := include "kvd.name" . }}
-{{- $labels := include "kvd.labels" . -}}
+{{- $name := include "kvd.name" . -}}
 # The size is not in the pod template, so that a resize restarts no node. The hook of the next
 # upgrade compares its values with these.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}-cluster
-  labels: {{ $labels }}
+  {{- include "kvd.metadata" (list .) | nindent 2 }}
 data:
   REPLICAS: {{ quote .Values.replicas }}
   TLS: {{ include "kvd.tlsMode" . | quote }}
@@ -45,7 +44,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
-  labels: {{ include "kvd.labels" . }}
+  {{- include "kvd.metadata" (list . .Values.workloadAnnotations) | nindent 2 }}
 spec:
   serviceName: {{ $name }}-peers
   replicas: {{ .Values.replicas }}
@@ -60,35 +59,12 @@ spec:
     {{- include "kvd.podMetadata" (list . "kvd.selector") | nindent 4 }}
     {{- end }}
     spec:
-      {{- include "kvd.pod" . | nindent 6 }}
-      terminationGracePeriodSeconds: {{ add 30 $sleep }}
-      affinity:
-        podAntiAffinity:
-          {{- if eq .Values.spread.hosts "required" }}
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: {{ $selector }}
-          {{- else }}
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels: {{ $selector }}
-          {{- end }}
-      topologySpreadConstraints:
-        - topologyKey: topology.kubernetes.io/zone
-          maxSkew: 1
-          {{- if eq .Values.spread.zones "required" }}
-          # One of two zones would hold a majority.
-          minDomains: 3
-          whenUnsatisfiable: DoNotSchedule
-          {{- else }}
-          whenUnsatisfiable: ScheduleAnyway
-          {{- end }}
-          labelSelector:
-            matchLabels: {{ $selector }}
+      {{- include "kvd.pod" $node | nindent 6 }}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default (add 30 $sleep) | int }}
+      {{- include "kvd.placement" . | nindent 6 }}
+      {{- with concat (.Values.initContainers | default list) (.Values.extraInitContainers | default list) }}
+      initContainers: {{ toJson . }}
+      {{- end }}
       containers:
         - name: kvd
           {{- include "kvd.container" . | nindent 10 }}
@@ -100,6 +76,7 @@ spec:
             - {{ print "--" $option "=" (include "kvd.word" $value) | quote }}
             {{- end }}
           {{- end }}
+          {{- with include "kvd.envFrom" (list .) }}{{ trim . | nindent 10 }}{{ end }}
           env:
             - name: POD_NAME
               valueFrom:
@@ -154,6 +131,7 @@ spec:
             - {name: KVD_ROOT_PASSWORD_FILE, value: /run/kvd/password}
             {{- end }}
             {{- with include "kvd.login" $node }}{{ trim . | nindent 12 }}{{ end }}
+            {{- with include "kvd.extraEnv" . }}{{ trim . | nindent 12 }}{{ end }}
           ports:
             - {name: client, containerPort: 4700}
             - {name: peer, containerPort: 4701}
@@ -165,25 +143,18 @@ spec:
           # It also passes while the node loads or fetches its data, however long that takes.
           startupProbe:
             httpGet: {path: /livez, port: http}
-            periodSeconds: 2
-            timeoutSeconds: 2
-            failureThreshold: 900
+            {{- include "kvd.timing" (list .Values.startupProbe "periodSeconds" 2 "timeoutSeconds" 2 "failureThreshold" 900) | nindent 12 }}
           # It needs no majority: a restart would not bring the other pods back.
           livenessProbe:
             httpGet: {path: /livez, port: http}
-            periodSeconds: 10
-            timeoutSeconds: 5
-            failureThreshold: 6
+            {{- include "kvd.timing" (list .Values.livenessProbe "periodSeconds" 10 "timeoutSeconds" 5 "failureThreshold" 6) | nindent 12 }}
           # The node has the data and reaches a majority. This also works with TLS and users.
           readinessProbe:
             exec:
               command: [kvctl, --local, /var/lib/kvd/data, health]
-            periodSeconds: 3
-            timeoutSeconds: 3
-            # Gives a node that has rejoined the time to become a voter.
-            successThreshold: 3
-            # An election does not take the pods out of the Service.
-            failureThreshold: 3
+            # The successes give a node that has rejoined the time to become a voter. The failures
+            # keep the pods in the Service during an election.
+            {{- include "kvd.timing" (list .Values.readinessProbe "periodSeconds" 3 "timeoutSeconds" 3 "successThreshold" 3 "failureThreshold" 3) | nindent 12 }}
           {{- with $sleep }}
           # The node serves until the proxies have taken its pod out of the Services.
           lifecycle:
@@ -193,8 +164,13 @@ spec:
           {{- end }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/kvd}
-      {{- if $hasVolumes }}
+            {{- if $hasVolumes }}
             {{- include "kvd.mounts" . | nindent 12 }}
+            {{- end }}
+        {{- range concat (.Values.extraContainers | default list) (.Values.sidecars | default list) }}
+        - {{ toJson . }}
+        {{- end }}
+      {{- if $hasVolumes }}
       volumes:
         {{- include "kvd.volumes" $node | nindent 8 }}
       {{- end }}
@@ -205,4 +181,40 @@ spec:
         labels: {{ $selector }}
       spec:
         {{- include "kvd.claim" . | nindent 8 }}
+{{- end }}
+
+{{- /* Takes the user's values of a probe, then the names and values of the defaults. */}}
+{{- define "kvd.timing" -}}
+{{- $fields := omit (first . | default dict) "enabled" }}
+{{- range rest . | chunk 2 }}
+{{- $fields = merge $fields (dict (first .) (last .)) }}
+{{- end }}
+{{- toYaml $fields }}
+{{- end }}
+
+{{- /*
+The affinity and the spread of one shard's nodes. The user's podAntiAffinity and constraints replace
+those of the value spread. Where they lack a labelSelector, they get that of the shard.
+*/}}
+{{- define "kvd.placement" -}}
+{{- $host := dict "topologyKey" "kubernetes.io/hostname" }}
+{{- $apart := dict "preferredDuringSchedulingIgnoredDuringExecution" (list (dict "weight" 100 "podAffinityTerm" $host)) }}
+{{- if eq .Values.spread.hosts "required" }}
+{{- $apart = dict "requiredDuringSchedulingIgnoredDuringExecution" (list $host) }}
+{{- end }}
+{{- $zones := dict "topologyKey" "topology.kubernetes.io/zone" "maxSkew" 1 "whenUnsatisfiable" "ScheduleAnyway" }}
+{{- if eq .Values.spread.zones "required" }}
+{{- /* One of two zones would hold a majority. */}}
+{{- $zones = merge (dict "minDomains" 3 "whenUnsatisfiable" "DoNotSchedule") $zones }}
+{{- end }}
+{{- $affinity := .Values.affinity | default dict | deepCopy }}
+{{- $apart = $affinity.podAntiAffinity | default $apart }}
+{{- $constraints := .Values.topologySpreadConstraints | default (list $zones) | deepCopy }}
+{{- range concat $constraints ($apart.requiredDuringSchedulingIgnoredDuringExecution | default list) ($apart.preferredDuringSchedulingIgnoredDuringExecution | default list) }}
+{{- $term := .podAffinityTerm | default . }}
+{{- if not (hasKey $term "labelSelector") }}
+{{- $_ := set $term "labelSelector" (dict "matchLabels" (include "kvd.selector" $ | fromYaml)) }}
+{{- end }}
+{{- end }}
+{{- dict "affinity" (set $affinity "podAntiAffinity" $apart) "topologySpreadConstraints" $constraints | toYaml }}
 {{- end }}

@@ -7,11 +7,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $name }}-prepare
-  labels: {{ include "kvd.labels" . }}
-  annotations:
-    helm.sh/hook: pre-upgrade,pre-rollback
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
+  {{- include "kvd.metadata" (list . (include "kvd.jobHook" "pre-upgrade,pre-rollback" | fromYaml)) | nindent 2 }}
 spec:
   backoffLimit: 0
   # Below Helm's default timeout: no member leaves after Helm has given up.

@@ -9,10 +9,7 @@ apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: data-{{ $name }}-0
-  labels: {{ include "kvd.labels" . }}
-  annotations:
-    helm.sh/resource-policy: keep
-    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+  {{- include "kvd.metadata" (list . (dict "helm.sh/resource-policy" "keep" "argocd.argoproj.io/sync-options" "Prune=false,Delete=false")) | nindent 2 }}
 spec:
   {{- include "kvd.claim" . | nindent 2 }}
 ---
@@ -20,7 +17,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $name }}-restore
-  labels: {{ include "kvd.labels" . }}
+  {{- include "kvd.metadata" (list .) | nindent 2 }}
 spec:
   backoffLimit: 0
   template:
@@ -31,15 +28,17 @@ spec:
           {{- include "kvd.nodeResources" . | nindent 10 }}
           {{- include "kvd.script" (.Files.Get "files/restore.sh") | nindent 10 }}
           args: [{{ print "/backups/" .Values.restore.path | clean | quote }}{{ if gt (int .Values.shards) 1 }}, --shard={{ .shard }}{{ end }}]
-          {{- with .Values.restore.remote }}
-          envFrom:
-            - secretRef: {name: {{ quote $.Values.backup.rcloneSecret }}}
+          {{- include "kvd.envFrom" (list . (and .Values.restore.remote .Values.backup.rcloneSecret)) | indent 10 }}
+          {{- if or .Values.restore.remote (include "kvd.extraEnv" .) }}
           env:
+            {{- with .Values.restore.remote }}
             - {name: KVD_BACKUP_REMOTE, value: {{ quote . }}}
             - {name: BACKUP_NAME, value: {{ quote $.Values.restore.path }}}
             {{- if $identity }}
             - {name: KVD_BACKUP_IDENTITY, value: /run/kvd/identity}
             {{- end }}
+            {{- end }}
+            {{- include "kvd.extraEnv" . | indent 12 }}
           {{- end }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/kvd}

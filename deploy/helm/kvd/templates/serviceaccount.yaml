@@ -3,8 +3,7 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ include "kvd.serviceAccount" . | quote }}
-  labels: {{ include "kvd.labels" . }}
-  annotations: {{ .Values.serviceAccount.annotations | default dict | toJson }}
+  {{- include "kvd.metadata" (list . .Values.serviceAccount.annotations) | nindent 2 }}
 automountServiceAccountToken: false
 ---
 # The hook runs before Helm makes the account above.
@@ -12,10 +11,6 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ include "kvd.serviceAccount" . }}-prepare
-  labels: {{ include "kvd.labels" . }}
-  annotations:
-    helm.sh/hook: pre-upgrade,pre-rollback
-    helm.sh/hook-weight: "-1"
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+  {{- include "kvd.metadata" (list . (include "kvd.hook" "pre-upgrade,pre-rollback" | fromYaml) (dict "helm.sh/hook-weight" "-1")) | nindent 2 }}
 automountServiceAccountToken: false
 {{- end }}

@@ -6,7 +6,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-peers
-  labels: {{ include "kvd.labels" . }}
+  {{- include "kvd.metadata" (list . ((.Values.service).headless).annotations) | nindent 2 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -16,29 +16,26 @@ spec:
     - {name: peer, port: 4701, targetPort: peer}
     - {name: http, port: 4702, targetPort: http}
 {{- if eq .shard 1 }}
+{{- $service := .Values.service | default dict }}
 ---
 # For clients: the pods that serve.
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
-  labels: {{ include "kvd.labels" . }}
-  {{- with (.Values.service).annotations }}
-  annotations: {{ toJson . }}
-  {{- end }}
+  {{- include "kvd.metadata" (list . $service.annotations) | nindent 2 }}
 spec:
   {{- /* Without a type here, an upgrade keeps the one that was set by hand. */}}
-  {{- range $field, $value := omit (.Values.service | default dict) "annotations" }}
-  {{- if $value }}
-  {{ $field }}: {{ toJson $value }}
-  {{- end }}
+  {{- with include "kvd.fields" (omit $service "annotations" "headless" "ports" "nodePorts" "extraPorts") }}
+  {{- trim . | nindent 2 }}
   {{- end }}
   selector: {{ include "kvd.selector" . }}
   ports:
-    - {name: client, port: 4700, targetPort: client}
-    - {name: redis, port: 4703, targetPort: redis}
-    {{- if .Values.sentinel }}
-    - {name: sentinel, port: 26379, targetPort: sentinel}
+    {{- range $port, $number := include "kvd.ports" . | fromYaml }}
+    - {name: {{ $port }}, port: {{ $number }}, targetPort: {{ $port }}{{ with get ($service.nodePorts | default dict) $port }}, nodePort: {{ . }}{{ end }}}
+    {{- end }}
+    {{- range $service.extraPorts }}
+    - {{ toJson . }}
     {{- end }}
 {{- end }}
 ---
@@ -46,7 +43,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ $name }}
-  labels: {{ include "kvd.labels" . }}
+  {{- include "kvd.metadata" (list .) | nindent 2 }}
 spec:
   maxUnavailable: 1
   selector:

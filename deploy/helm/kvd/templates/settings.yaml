@@ -6,7 +6,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ include "kvd.name" . }}-settings-{{ sha256sum $pod | trunc 6 }}
-  labels: {{ include "kvd.labels" . }}
+  {{- include "kvd.metadata" (list .) | nindent 2 }}
 spec:
   template:
     {{- $pod | nindent 4 }}
@@ -19,6 +19,7 @@ spec:
       {{- include "kvd.container" . | nindent 6 }}
       {{- include "kvd.resources" (list . "10m" "64Mi" "64Mi") | nindent 6 }}
       {{- include "kvd.script" (print (.Files.Get "files/settings.sh") "apply_settings") | nindent 6 }}
+      {{- include "kvd.envFrom" (list .) | indent 6 }}
       env:
         {{- include "kvd.settings" . | nindent 8 }}
         {{- include "kvd.jobEnv" . | nindent 8 }}

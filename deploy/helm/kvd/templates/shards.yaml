@@ -1,23 +1,24 @@
 {{- if and .Values.shards (not (include "kvd.restores" .)) }}
 {{- $name := include "kvd.name" . }}
+{{- $ports := include "kvd.ports" . | fromYaml }}
 {{- $labels := include "kvd.controllerLabels" . -}}
 # Clients that route read the map from any shard.
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-shards
-  labels: {{ include "kvd.labels" . }}
+  {{- include "kvd.metadata" (list .) | nindent 2 }}
 spec:
   selector: {{ include "kvd.shardLabels" . }}
   ports:
-    - {name: client, port: 4700, targetPort: client}
-    - {name: redis, port: 4703, targetPort: redis}
+    - {name: client, port: {{ $ports.client }}, targetPort: client}
+    - {name: redis, port: {{ $ports.redis }}, targetPort: redis}
 ---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ $name }}-controller
-  labels: {{ include "kvd.labels" . }}
+  {{- include "kvd.metadata" (list . .Values.workloadAnnotations) | nindent 2 }}
 spec:
   replicas: 2
   selector:
@@ -45,8 +46,9 @@ spec:
               *) exec kvctl shard controller ;;
               esac
           env:
-            - {name: KVCTL_ENDPOINTS, value: "{{ $name }}:4700,{{ $name }}-shards:4700"}
+            - {name: KVCTL_ENDPOINTS, value: "{{ $name }}:{{ $ports.client }},{{ $name }}-shards:{{ $ports.client }}"}
             {{- include "kvd.login" . | nindent 12 }}
+            {{- include "kvd.extraEnv" . | indent 12 }}
           {{- include "kvd.mover" . | nindent 10 }}
       volumes:
         {{- include "kvd.volumes" . | nindent 8 }}
@@ -56,7 +58,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $name }}-rebalance-{{ list .Values .Chart.Version .Release.IsInstall | toJson | sha256sum | trunc 6 }}
-  labels: {{ include "kvd.labels" . }}
+  {{- include "kvd.metadata" (list .) | nindent 2 }}
 spec:
   template:
     {{- include "kvd.jobPod" . | nindent 4 }}
@@ -75,6 +77,7 @@ spec:
 
 {{- define "kvd.mover" -}}
 {{ include "kvd.container" . }}
+{{- include "kvd.envFrom" (list .) }}
 # A piece of a move may hold a value of the largest size.
 {{ include "kvd.resources" (list . "50m" "64Mi" "256Mi") }}
 volumeMounts:
