@@ -4,12 +4,15 @@ import csv
 import os
 import pathlib
 import re
+import signal
+import socket
 
 import pytest
 
+import systemd_239
 from ended import SANITIZE
 from foreign import Foreign, obstacle
-from kvcluster import BUILD, ROOT
+from kvcluster import BUILD, HOST, PATIENCE_S, ROOT, free_ports, wait_until
 from projects import run
 
 
@@ -34,6 +37,19 @@ class TestAnyArchitecture:
             kvd-down --purge
             test ! -e 'the $econd/run'""")
         assert printed.count("\nhello\n") == printed.count("node 3 ended") == 2
+
+    def test_busybox_unpacks_it_as_the_manual_says(self, host):
+        texts = [(ROOT / name).read_text()
+                 for name in ("docs/operations/packages.md", "deploy/unsupported")]
+        commands = re.findall(r"\btar -[^`\n]*", "".join(texts))
+        assert len(commands) == 3
+        for command in commands:
+            assert "kvctl" in host.run(f"""
+                mkdir build
+                ln -s /tmp/kvd.tar.gz FILE
+                ln -s /tmp/kvd.tar.gz build/kvd-1-linux-any.tar.gz
+                {command}
+                find . -path '*/bin/*'""").replace("/", " ").split()
 
     def test_shards_with_tls_and_a_taken_port(self, host):
         printed = host.run("""
@@ -115,3 +131,69 @@ def test_the_shell_takes_utf8_on_a_host_without_locales(host):
     os.close(keyboard)
     os.close(terminal)
     assert printed == "Zürich\n"
+
+
+@pytest.fixture
+def units(host, tmp_path):
+    """The archive's services by name, with /etc/kvd in tmp_path. That has a node's file."""
+    client, peer = free_ports(2)
+    (tmp_path / "kvd.yaml").write_text(
+        f"data-dir: {tmp_path}/data\nclient-listen: {HOST}:{client}\npeer-listen: {HOST}:{peer}\n"
+        "http-listen: ''\nredis-listen: ''\nnet-threads: 2\nwal-segment-size: 20MiB\n")
+    for name in "backup.conf", "shard-controller.conf":
+        (tmp_path / name).write_text(f"KVCTL_ENDPOINTS=localhost:{client}\n"
+                                     f"KVD_BACKUP_DIR={tmp_path}\n")
+    places = {"/opt/kvd": host.folder, "/etc/kvd": tmp_path}
+    return {path.name: systemd_239.Unit(path, places, tmp_path / f"{path.name}.log")
+            for path in host.folder.glob("lib/systemd/system/*")}
+
+
+def test_systemd_239_ignores_only_further_restrictions(units):
+    for name, unit in units.items():
+        assert set(unit.lines) - systemd_239.KNOWN["directives"] <= {
+            "ProtectClock", "ProtectHostname", "ProtectKernelLogs", "ProtectProc",
+            "RestrictSUIDSGID"}, name
+        assert unit.lines.get("Type") != ["exec"], name
+        if "SystemCallFilter" in unit.lines:
+            assert unit.lines.get("SystemCallErrorNumber") == ["ENOSYS"], name
+
+
+def test_the_units_run_under_the_system_calls_of_systemd_239(host, units, tmp_path):
+    def kvctl(*words):
+        return run(host.folder / "bin/kvctl", f"--local={tmp_path}/data", "--timeout=60s", *words)
+
+    def wait_for(unit, process, text):
+        wait_until(lambda: process.poll() is not None or text in unit.log.read_text(), text)
+        assert process.poll() is None, unit.log.read_text()
+
+    node, controller, backup = (units[f"kvd{name}.service"]
+                                for name in ("", "-shard-controller", "-backup"))
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.bind(str(tmp_path / "notify"))
+        manager.settimeout(PATIENCE_S)
+        with node.running(NOTIFY_SOCKET=manager.getsockname()) as process:
+            wait_for(node, process, "leader")
+            while b"READY=1" not in manager.recv(4096):
+                pass
+            process.send_signal(signal.SIGHUP)
+            for words in "put greeting hello", "snapshot take", "shard init", "shard on":
+                kvctl(*words.split())
+            with controller.running() as other:
+                wait_for(controller, other, "shard 1: node 1 leads")
+            with backup.running() as other:
+                assert other.wait(PATIENCE_S) == 0 and list(tmp_path.glob("*.snap"))
+            process.terminate()
+            assert process.wait(PATIENCE_S) == 0
+    node.log.unlink()
+    with node.running() as process:
+        wait_for(node, process, "leader")
+        assert kvctl("get", "greeting") == "hello\n"
+
+
+@pytest.mark.parametrize("errors", [[], ["EPERM"]])
+def test_a_node_needs_enosys_under_systemd_239(units, errors):
+    """glibc tries rseq and clone3, and falls back to clone only after ENOSYS."""
+    units["kvd.service"].lines["SystemCallErrorNumber"] = errors
+    with units["kvd.service"].running() as process:
+        code = process.wait(PATIENCE_S)
+    assert code != 0 and (code == -signal.SIGSYS) == (not errors)
