@@ -240,6 +240,16 @@ bool kvctl_follow_has(const struct kvctl_follow *follow,
     return is_same;
 }
 
+bool kvctl_follow_is_away(struct kvctl_follow *follow)
+{
+    bool is_away;
+
+    pthread_mutex_lock(&follow->lock);
+    is_away = follow->away;
+    pthread_mutex_unlock(&follow->lock);
+    return is_away;
+}
+
 int kvctl_follow_fd(const struct kvctl_follow *follow)
 {
     return follow->fd;

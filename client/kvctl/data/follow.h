@@ -24,6 +24,8 @@ int kvctl_follow_open(struct kv_client *client,
 bool kvctl_follow_has(const struct kvctl_follow *follow,
                       const struct kv_range_spec *ranges,
                       size_t n_ranges);
+/* Tells whether a watch has reported that no node with a leader answers. */
+bool kvctl_follow_is_away(struct kvctl_follow *follow);
 /* Readable when something has changed. */
 int kvctl_follow_fd(const struct kvctl_follow *follow);
 /* It is known. 0; the error of a watch that is over: nothing more will be told. */

@@ -8,6 +8,7 @@
 #include "client/kvctl/cli/routing.h"
 #include "client/kvctl/config/config.h"
 #include "client/kvctl/data/follow.h"
+#include "proto/frame.h"
 
 #include <poll.h>
 #include <pthread.h>
@@ -35,6 +36,7 @@ struct kvctl_config_source {
     int64_t revision;            /* that was read; 0: none yet */
     bool away;                   /* the cluster, and it was said */
     bool uses_cache;             /* no configuration of the cluster has replaced it yet */
+    uint64_t awaited_id;         /* the cache's cluster, while a new one has its place; else 0 */
     char *text;                  /* of the last one, as the cache has it */
     pthread_t thread;
     bool running;
@@ -189,23 +191,45 @@ static uint64_t read_cluster_id(const struct kvctl_config_source *source)
     return id;
 }
 
+/* Returns the id of the cluster that the cache is from; 0: it is not known. */
+static uint64_t read_origin(const struct kvctl_config_source *source)
+{
+    uint64_t origin = 0;
+
+    (void)getxattr(
+        source->kvctl->args.strings[KVCTL_CACHE], ORIGIN_ATTRIBUTE, &origin, sizeof origin);
+    return origin;
+}
+
 /* Tells whether the cluster lacks all keys, and may never have had them. If the cache is from this
  * cluster, the keys were deleted. */
 static bool is_unconfigured(const struct kvctl_config_source *source,
                             const struct kvctl_config *config)
 {
-    const char *path = source->kvctl->args.strings[KVCTL_CACHE];
-    uint64_t origin = 0;
+    uint64_t origin;
 
     if (config->document.n_entries > 0) {
         return false;
     }
-    (void)getxattr(path, ORIGIN_ATTRIBUTE, &origin, sizeof origin);
+    origin = read_origin(source);
     return origin == 0 || origin != read_cluster_id(source);
 }
 
-static void warn_unconfigured(const struct kvctl_config_source *source)
+/* Tells whether the client's cluster is the awaited one, or a restored copy of it. */
+static bool has_awaited_lineage(const struct kvctl_config_source *source)
 {
+    const uint64_t id = read_cluster_id(source);
+
+    return id != 0 && ((id ^ source->awaited_id) & KV_LINEAGE_MASK) == 0;
+}
+
+/* Stays with the cache at an unconfigured cluster. */
+static void keep_cache(struct kvctl_config_source *source)
+{
+    source->awaited_id = read_origin(source);
+    if (source->awaited_id != 0 && has_awaited_lineage(source)) {
+        source->awaited_id = 0;
+    }
     kvctl_print_line(source->kvctl->err,
                      "kvctl run: warning: the cluster has no key under --prefix, and may "
                      "be a new one: using %s. Restore or import the keys, or delete that file",
@@ -288,13 +312,41 @@ static void hand_over(struct kvctl_config_source *source, struct kvctl_config *c
     }
 }
 
+/* Reads with a new client, and keeps that client if the awaited cluster is back. The former client
+ * refuses that cluster if it routes to shards, or has read a key of the new cluster. */
+static bool read_awaited(struct kvctl_config_source *source, struct kvctl_config **ret_config)
+{
+    struct kvctl *kvctl = source->kvctl;
+    struct kv_client *former = kvctl->client;
+    struct kvctl_config *config = NULL;
+    struct kv_client *client;
+    struct kv_error error;
+
+    if (source->awaited_id == 0 || kvctl_open(kvctl, kvctl->endpoints, &client) != KVCTL_OK) {
+        return false;
+    }
+    kvctl->client = client;
+    if (read_cluster(source, &config, &error) < 0 || !has_awaited_lineage(source)) {
+        kvctl_config_free(config);
+        kv_client_close(client);
+        kvctl->client = former;
+        return false;
+    }
+    kvctl_follow_close(source->follow);
+    source->follow = NULL;
+    kv_client_close(former);
+    source->awaited_id = 0;
+    *ret_config = config;
+    return true;
+}
+
 /* Reads until it succeeds; true: it is to stop. */
 static bool read_anew(struct kvctl_config_source *source, struct kvctl_config **ret_config)
 {
     struct kv_error error;
     int pause_ms = RETRY_MIN_MS;
 
-    while (read_cluster(source, ret_config, &error) < 0) {
+    while (read_cluster(source, ret_config, &error) < 0 && !read_awaited(source, ret_config)) {
         if (!source->away) {
             kvctl_print_line(source->kvctl->err,
                              "kvctl run: the cluster %s (%s): the command goes on",
@@ -334,7 +386,7 @@ static void offer(struct kvctl_config_source *source, struct kvctl_config *confi
     char *text;
 
     if (source->uses_cache && is_unconfigured(source, config)) {
-        warn_unconfigured(source);
+        keep_cache(source);
         kvctl_config_free(config);
         return;
     }
@@ -374,13 +426,27 @@ static bool begin(struct kvctl_config_source *source)
     return follow(source, &error) < 0 && rest(source, &error);
 }
 
+/* Waits for a change. While a cluster is awaited, an outage also ends the wait. true: it is to
+ * stop. */
+static bool wait_for_change(struct kvctl_config_source *source)
+{
+    struct pollfd change = {.fd = kvctl_follow_fd(source->follow), .events = POLLIN};
+
+    while (!wait_for(source, change.fd, source->awaited_id != 0 ? RETRY_MAX_MS : -1)) {
+        if (poll(&change, 1, 0) != 0 || kvctl_follow_is_away(source->follow)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool go_on(struct kvctl_config_source *source)
 {
     int64_t debounce_ms = source->kvctl->args.numbers[KVCTL_DEBOUNCE];
     struct kvctl_config *config;
     struct kv_error error;
 
-    if (wait_for(source, kvctl_follow_fd(source->follow), -1) ||
+    if (wait_for_change(source) ||
         wait_for(source, -1, debounce_ms ? (int)debounce_ms : DEBOUNCE_DEFAULT_MS)) {
         return true;
     }
@@ -424,7 +490,7 @@ static void prefer_cache(struct kvctl_config_source *source, struct kvctl_config
     kvctl_config_free(source->uses_cache ? *config : cached);
     if (source->uses_cache) {
         *config = cached;
-        warn_unconfigured(source);
+        keep_cache(source);
     }
 }
 

@@ -1,5 +1,5 @@
 /* Which cluster the client belongs to. It follows a successor of that cluster, and refuses all
- * others. The rules CL1 to CL6 are in docs/internals/client.md. */
+ * others. The rules CL1 to CL7 are in docs/internals/client.md. */
 #include "client/lib/core/keeper.h"
 #include "client/lib/core/session_internal.h"
 #include "client/lib/shards/router.h"
@@ -81,6 +81,12 @@ static void change_cluster(struct kv_session *session, uint64_t cluster_id, cons
     }
 }
 
+/* Tells whether the client may change to a restored cluster of any lineage (CL7). */
+static bool has_nothing_to_lose(const struct kv_session *session)
+{
+    return session->has_found_nothing && !session->has_data && follows_restores(session);
+}
+
 static int refuse(const struct kv_session *session,
                   struct kv_endpoint *endpoint,
                   const Kv__HelloReply *hello,
@@ -94,10 +100,11 @@ static int refuse(const struct kv_session *session,
                             "it is bootstrapping a new cluster, this client uses %016" PRIx64,
                             session->cluster_id);
     }
-    if (is_related && hello->restored_revision < 0) {
+    if ((is_related || has_nothing_to_lose(session)) && hello->restored_revision < 0) {
         return kv_error_set(ret_error, KV_WRONG_NODE, "it has not loaded its state yet");
     }
     endpoint->is_foreign = true;
+    endpoint->restored_id = !is_related && hello->restored_revision > 0 ? hello->cluster_id : 0;
     return kv_error_set(ret_error,
                         KV_WRONG_NODE,
                         "it belongs to cluster %016" PRIx64 ", %s %016" PRIx64,
@@ -158,6 +165,44 @@ void kv_session_learn_cluster(struct kv_session *session, const Kv__StatusResult
     }
 }
 
+static void note_answer(struct kv_session *session, bool is_empty)
+{
+    session->has_found_nothing |= is_empty;
+    session->has_data |= !is_empty;
+}
+
+static bool is_empty_range(const Kv__RangeResult *range)
+{
+    return range->n_kvs == 0 && range->count == 0;
+}
+
+void kv_session_note_reply(struct kv_session *session, const Kv__Reply *reply)
+{
+    if (reply->code == KV__CODE__NOT_FOUND) {
+        note_answer(session, true);
+    } else if (reply->code == KV__CODE__OK && reply->result_case != KV__REPLY__RESULT_CONFIG_GET) {
+        note_answer(session,
+                    reply->result_case == KV__REPLY__RESULT_RANGE && is_empty_range(reply->range));
+    }
+}
+
+void kv_session_note_item(struct kv_session *session, const Kv__StreamItem *item)
+{
+    switch (item->item_case) {
+    case KV__STREAM_ITEM__ITEM_RANGE:
+        note_answer(session, is_empty_range(item->range));
+        break;
+    case KV__STREAM_ITEM__ITEM_WATCH:
+        note_answer(session, item->watch->n_events == 0);
+        break;
+    case KV__STREAM_ITEM__ITEM_TOPIC:
+        note_answer(session, item->topic->n_messages == 0);
+        break;
+    default:
+        note_answer(session, false);
+    }
+}
+
 const struct kv_endpoint *kv_session_find_foreign(const struct kv_session *session)
 {
     for (unsigned i = 0; i < session->n_endpoints; i++) {
@@ -181,28 +226,49 @@ static bool are_all_foreign(const struct kv_session *session)
     return true;
 }
 
+/* Returns the id of the restored cluster that the client may change to (CL7), or 0. */
+static uint64_t find_replacement(const struct kv_session *session)
+{
+    if (!has_nothing_to_lose(session)) {
+        return 0;
+    }
+    for (unsigned i = 0; i < session->n_endpoints; i++) {
+        const struct kv_endpoint *endpoint = &session->endpoints[i];
+
+        if (!endpoint->learned && endpoint->restored_id != 0) {
+            return endpoint->restored_id;
+        }
+    }
+    return 0;
+}
+
 void kv_session_end_foreign_streams(struct kv_session *session)
 {
-    uint64_t newest;
+    uint64_t newest, replacement;
 
     if (session->current != KV_SESSION_NONE || session->submitting || !are_all_foreign(session)) {
         return;
     }
     newest = kv_session_spare_id(session);
     kv_session_forget_refusals(session);
+    replacement = find_replacement(session);
+    if (replacement != 0) {
+        change_cluster(session, replacement, "a restored cluster replaced the client's");
+    }
     for (size_t i = 0; i < session->n_slots; i++) {
         struct kv_request *request = session->slots[i];
 
         /* Callbacks may submit other streams, which ask every endpoint again. */
         if (request && request->endless && request->state != KV_REQUEST_SENT &&
             request->handle < newest) {
-            kv_session_end_error(
-                session,
-                request,
-                KV_COMPACTED,
-                "another cluster answers at all endpoints (restart this program to use it): %s: %s",
-                session->endpoints[0].address,
-                session->endpoints[0].error);
+            kv_session_end_error(session,
+                                 request,
+                                 KV_COMPACTED,
+                                 "another cluster answers at all endpoints (%s): %s: %s",
+                                 replacement != 0 ? "this client now uses it"
+                                                  : "restart this program to use it",
+                                 session->endpoints[0].address,
+                                 session->endpoints[0].error);
         }
     }
 }

@@ -346,6 +346,7 @@ static int on_item(struct kv_session *session,
     }
     if (item->item_case != KV__STREAM_ITEM__ITEM__NOT_SET && item->code == KV__CODE__OK) {
         kv_session_ask_cluster(session, endpoint);
+        kv_session_note_item(session, item);
         request->had_items = true;
         kv_stream_begun(session, now_ns, request);
         request->item_fn(request->arg, item);
@@ -384,6 +385,7 @@ static int on_reply(struct kv_session *session,
         kv_session_learn_cluster(session, reply->status);
     } else if (request && reply->code != KV__CODE__NO_LEADER) {
         kv_session_ask_cluster(session, endpoint);
+        kv_session_note_reply(session, reply);
     }
     if (!request) {
         kv_credentials_on_reply(session, endpoint, reply);

@@ -116,8 +116,9 @@ struct kv_endpoint {
     bool is_spare;   /* a member that the program did not name: tried when the others are away */
     bool is_member;  /* the cluster has named the address, so it leads to no other shard */
     bool is_foreign; /* another cluster has answered its last connection */
-    bool stalled;    /* silent for too long with requests under way */
-    bool timed_out;  /* an attempt to connect timed out, and no hello has succeeded since */
+    uint64_t restored_id; /* with is_foreign: that cluster, if it is restored and unrelated */
+    bool stalled;         /* silent for too long with requests under way */
+    bool timed_out;       /* an attempt to connect timed out, and no hello has succeeded since */
     bool connect_wanted;
     bool close_wanted;
     unsigned failures; /* in a row; 0 after a hello */
@@ -240,6 +241,8 @@ struct kv_session {
     uint64_t random;
     uint64_t cluster_id;    /* of the first hello, or of its successor; 0: none yet */
     int64_t known_revision; /* a successor begins above it; -1: no node could tell yet */
+    bool has_found_nothing; /* a read has found no key, or a stream no event */
+    bool has_data;          /* a read or a stream has had data, or a write was done */
     uint64_t now_ns;        /* of the newest input */
     uint64_t wake_ns;
     struct kv_dlist timers;
@@ -485,9 +488,13 @@ int kv_session_check_cluster(struct kv_session *session,
 /* Notes that a node has served a request, and asks it for what its hello could not tell. */
 void kv_session_ask_cluster(struct kv_session *session, struct kv_endpoint *endpoint);
 void kv_session_learn_cluster(struct kv_session *session, const Kv__StatusResult *status);
+/* These two note whether an answer gives the program data of the cluster (CL7). */
+void kv_session_note_reply(struct kv_session *session, const Kv__Reply *reply);
+void kv_session_note_item(struct kv_session *session, const Kv__StreamItem *item);
 /* Returns an endpoint of another cluster, or NULL. */
 const struct kv_endpoint *kv_session_find_foreign(const struct kv_session *session);
-/* Ends watches and subscriptions if other clusters answer at all given endpoints. */
+/* Ends watches and subscriptions if other clusters answer at all given endpoints. A client without
+ * data then changes to a restored one. */
 void kv_session_end_foreign_streams(struct kv_session *session);
 
 /* --- session_refusal.c --- */

@@ -3,12 +3,14 @@
 import json
 import re
 import shutil
+import subprocess
 
 import pytest
 
 from backups import Restored, run, save
 from kvcluster import KVCTL, KVD, PATIENCE_S, wait_until
 from kvctl_process import Staying
+from node_package import checkout
 from pythoncase import kvd
 
 pytestmark = pytest.mark.cluster(fresh=True, nodes=1)
@@ -139,6 +141,120 @@ def test_the_cache_outlives_an_empty_new_cluster(cluster, tmp_path):
         assert running.wait_lines(2) == ["cached", "imported"]
         cluster.kvctl("del", "app/host")
         assert running.wait_lines(3)[2] == "" and json.loads(cache.read_text()) == {}
+
+
+def lose_all_volumes(cluster, folder, *commands):
+    """Runs the commands before the backup, and again at the empty cluster."""
+    def prepare():
+        for command in commands:
+            run(KVCTL, "-e", cluster.endpoints(), *command.split())
+
+    prepare()
+    put(cluster, "cached")
+    assert cluster.kvctl("run", "--cache", folder / "cache.json", *SERVICE, "true").returncode == 0
+    put(cluster, "saved")
+    save(cluster.endpoints(), folder / "backup")
+    wipe(cluster)
+    cluster.heal()
+    prepare()
+    assert cluster.kvctl("put", "other", "written by another client").returncode == 0
+    (backup,) = folder.glob("backup*")
+    return backup
+
+
+def test_services_that_begin_at_the_empty_cluster_follow_the_restore(cluster, tmp_path):
+    backup = lose_all_volumes(cluster, tmp_path)
+    template, page = tmp_path / "template", tmp_path / "page"
+    template.write_text('{{ key "app/host" | default "none" }}{{ range prefix "b/" }}{{ end }}')
+    with (service(cluster, tmp_path, "--cache", tmp_path / "cache.json") as cached,
+          service(cluster, tmp_path) as plain,
+          Staying(cluster.endpoints(), tmp_path, "render", "--watch", template, page)):
+        def wait_for(*values):
+            wait_until(lambda: (cached.lines()[-1:], plain.lines()[-1:], page.read_text())
+                       == ([values[0]], [values[1]], values[2]), str(values))
+
+        wait_until(page.exists, "the first page")
+        wait_for("cached", "", "none")
+        restore_in_place(cluster, backup)
+        wait_for("saved", "saved", "saved")
+        put(cluster, "later")
+        wait_for("later", "later", "later")
+        assert "later" in (tmp_path / "cache.json").read_text()
+
+
+@pytest.mark.parametrize("is_shard", [False, True])
+def test_a_service_returns_to_the_cluster_of_its_cache(cluster, tmp_path, is_shard):
+    """Also from shards, and after an import into the empty cluster."""
+    backup = lose_all_volumes(cluster, tmp_path, *("shard init", "shard on") * is_shard)
+    with service(cluster, tmp_path, "--cache", tmp_path / "cache.json", "--timeout=1s") as running:
+        running.wait_lines(1)
+        put(cluster, "imported")
+        running.wait_lines(2)
+        restore_in_place(cluster, backup)
+        if is_shard:
+            run(KVCTL, "-e", cluster.endpoints(), "shard", "repair", cluster.endpoints())
+        running.wait_lines(3)
+        put(cluster, "later")
+        assert running.wait_lines(4) == ["cached", "imported", "saved", "later"]
+
+
+def test_python_clients_follow_the_restore_or_say_why_not(cluster, tmp_path):
+    def connect():
+        return kvd.Client(cluster.endpoints(), timeout=PATIENCE_S)
+
+    with connect() as old, connect() as new, connect() as writer:
+        old.put("k", "v")
+        backup = lose_all_volumes(cluster, tmp_path)
+        assert new.get("app/host") is None and not list(new.range(kvd.prefix("app/")))
+        writer.put("k", "v")
+        with new.watch("app/host") as follows, writer.watch("app/host") as ends:
+            restore_in_place(cluster, backup)
+            for watch, advice in (follows, "now uses it"), (ends, "restart this program"):
+                with pytest.raises(kvd.Compacted, match=advice):
+                    watch.next(PATIENCE_S)
+        assert old.get("app/host") == new.get("app/host") == b"saved"
+
+
+NODE_CLIENTS = """
+const { Client } = require(process.argv[1]);
+const [old, fresh, writer] = [0, 1, 2].map(
+  () => new Client(process.argv[2], { deadlineMs: 60000 }));
+const told = require('readline').createInterface(process.stdin)[Symbol.asyncIterator]();
+async function reason(watch) {
+  try {
+    for await (const _ of watch);
+  } catch (error) {
+    return error.message;
+  }
+}
+(async () => {
+  await old.put('k', 'v');
+  console.log('connected');
+  await told.next();
+  await fresh.get('app/host');
+  for await (const _ of fresh.range({ prefix: 'app/' }));
+  await writer.put('k', 'v');
+  const reasons = [await fresh.watch('app/host'), await writer.watch('app/host')].map(reason);
+  console.log('watching');
+  console.log((await Promise.all(reasons)).join('\\n'));
+  console.log(`${await old.get('app/host')} ${await fresh.get('app/host')}`);
+  process.exit();
+})();
+"""
+
+
+def test_node_clients_follow_the_restore_or_say_why_not(cluster, tmp_path):
+    with subprocess.Popen(["timeout", str(4 * PATIENCE_S), "node", "-e", NODE_CLIENTS,
+                           checkout(tmp_path / "tree"), cluster.endpoints()],
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as program:
+        assert program.stdout.readline() == "connected\n"
+        backup = lose_all_volumes(cluster, tmp_path)
+        print(file=program.stdin, flush=True)
+        assert program.stdout.readline() == "watching\n"
+        restore_in_place(cluster, backup)
+        follows, ends, values = program.stdout.readlines()
+    assert "now uses it" in follows and "restart this program" in ends
+    assert values == "saved saved\n"
 
 
 def test_the_cache_does_not_bring_back_deleted_keys(cluster, tmp_path):

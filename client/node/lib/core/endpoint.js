@@ -25,6 +25,7 @@ class Endpoint {
   isSpare = false; // a member that the program did not name
   isShared = false; // may lead to another shard, which must not see the token
   isForeign = false; // another cluster has answered its last connection
+  restoredId = 0n; // with isForeign: that cluster, if it is restored and unrelated
   nodeId = 0n;
   leaderId = 0n; // as the node named it last
   error = ''; // why it failed last
@@ -303,6 +304,7 @@ class Endpoint {
     const request = this.byId.get(reply.id);
     if (reply.status) lineage.learn(this.session, reply.status);
     else if (request && reply.code !== 'NO_LEADER') lineage.ask(this.session, this);
+    if (request && !reply.status) lineage.noteAnswer(this.session, reply);
     if (request) return onAnswer(this.session, request, reply);
     if (reply.memberList) this.session.router.learnMembers(reply.memberList.members);
     if (reply.id === this.login.wireId) this.session.login.onReply(this, reply);
@@ -315,6 +317,7 @@ class Endpoint {
     if (request && !request.onItem) return this.lose('it sent a stream instead of a reply');
     if (request && item.code === 'OK' && (item.watch || item.topic || item.range || item.backup)) {
       lineage.ask(this.session, this);
+      lineage.noteAnswer(this.session, item);
       request.hadItems = true;
       if (request.isEndless && this.sent.delete(request)) request.set = this.streams.add(request);
       request.onItem(item, size);

@@ -1,5 +1,5 @@
 // Which cluster a session belongs to. It follows a successor of that cluster, and refuses all
-// others. The rules CL1 to CL6 are in docs/internals/client.md.
+// others. The rules CL1 to CL7 are in docs/internals/client.md.
 'use strict';
 
 /** The bits of a cluster id that a restore keeps. */
@@ -15,6 +15,13 @@ class Binding {
   shardedId = 0n;
   holdMs = 0; // requests wait so long for the hellos of the other endpoints
   greetMs = 0; // all given endpoints are connected again; 0: they never were
+  hasFoundNothing = false; // a read has found no key, or a stream no event
+  hasData = false; // a read or a stream has had data, or a write was done
+
+  /** The session may change to a restored cluster of any lineage (CL7). */
+  get hasNothingToLose() {
+    return this.hasFoundNothing && !this.hasData;
+  }
 
   makeFirm() {
     this.isFirm = true;
@@ -49,9 +56,11 @@ function checkHello(session, endpoint, hello) {
   if (!clusterId) return `it is bootstrapping a new cluster, this client uses ${hex(ours)}`;
   if (clusterId !== ours) {
     const isRelated = ((clusterId ^ ours) & LINEAGE_MASK) === 0n;
-    if (isRelated && restoredRevision < 0n) return 'it has not loaded its state yet';
+    const mayFollow = isRelated || session.binding.hasNothingToLose;
+    if (mayFollow && restoredRevision < 0n) return 'it has not loaded its state yet';
     if (!isRelated || !restoredRevision || restoredRevision <= router.knownRevision) {
       endpoint.isForeign = true;
+      endpoint.restoredId = !isRelated && restoredRevision > 0n ? clusterId : 0n;
       const relation = isRelated
         ? 'which a restore has replaced by'
         : "another cluster than this client's";
@@ -89,19 +98,37 @@ function learn({ router }, { clusterId, state, revision }) {
   if (router.knownRevision < 0n && state === 'serving') router.knownRevision = revision;
 }
 
+/** Notes whether a reply or an item of a stream gives the program data of the cluster (CL7). */
+function noteAnswer({ binding }, answer) {
+  if (binding.hasData || answer.configGet || !['OK', 'NOT_FOUND'].includes(answer.code)) return;
+  const found = answer.range?.kvs ?? answer.watch?.events ?? answer.topic?.messages;
+  binding.hasData = found ? found.length > 0 || answer.range?.count > 0 : answer.code === 'OK';
+  binding.hasFoundNothing ||= !binding.hasData;
+}
+
 /** Returns the address and error of an endpoint of another cluster, if there is one. */
 function describeForeign({ router }) {
   const foreign = router.endpoints.find((e) => e.isForeign);
   return foreign && `${foreign.address}: ${foreign.error}`;
 }
 
-/** Ends watches and subscriptions if other clusters answer at all given endpoints. */
+/**
+ * Ends watches and subscriptions if other clusters answer at all given endpoints. A session without
+ * data then changes to a restored one (CL7).
+ */
 function endForeignStreams(session) {
-  const { router } = session;
+  const { binding, router } = session;
   const isUseless = (e) => e.hasFailed && (e.isLearned || e.isForeign);
   if (router.current || !router.endpoints.every(isUseless)) return;
   router.forgetRefusals();
-  const why = 'another cluster answers at all endpoints (restart this program to use it)';
+  let advice = 'restart this program to use it';
+  const restored = router.endpoints.find((e) => e.restoredId && !e.isLearned);
+  if (restored && binding.hasNothingToLose) {
+    Object.assign(router, { clusterId: restored.restoredId, knownRevision: -1n });
+    leave(session, "a restored cluster replaced the client's");
+    advice = 'this client now uses it';
+  }
+  const why = `another cluster answers at all endpoints (${advice})`;
   for (const request of [...session.requests].filter((r) => r.isEndless && !r.isSent)) {
     session.fail(request, 'COMPACTED', `${why}: ${describeForeign(session)}`);
   }
@@ -114,5 +141,6 @@ module.exports = {
   describeForeign,
   endForeignStreams,
   learn,
+  noteAnswer,
   preferShard,
 };

@@ -1,6 +1,6 @@
 """Which cluster a session belongs to. It follows a successor of it, and refuses all others.
 
-The rules are CL1 to CL6 of docs/internals/client.md.
+The rules are CL1 to CL7 of docs/internals/client.md.
 """
 
 from __future__ import annotations
@@ -27,6 +27,12 @@ class Binding:
     sharded_id: int = 0
     hold_until: int = 0  # calls wait so long for the hellos of the other endpoints
     greet_at: int = 0  # all given endpoints are connected again; 0: they never were
+    has_found_nothing: bool = False  # a read has found no key, or a stream no event
+    has_data: bool = False  # a read or a stream has had data, or a write was done
+
+    def has_nothing_to_lose(self) -> bool:
+        """Tells whether the session may change to a restored cluster of any lineage (CL7)."""
+        return self.has_found_nothing and not self.has_data
 
     def make_firm(self) -> None:
         self.is_firm, self.is_leaderless = True, False
@@ -60,10 +66,11 @@ def check_hello(session: Session, link: Link, hello: pb.HelloReply) -> None:
         raise ProtocolError(f"it is bootstrapping a new cluster, this client uses {ours:016x}")
     if theirs != ours:
         is_related = not (theirs ^ ours) & LINEAGE_MASK
-        if is_related and hello.restored_revision < 0:
+        if (is_related or session.binding.has_nothing_to_lose()) and hello.restored_revision < 0:
             raise ProtocolError("it has not loaded its state yet")
         if not is_related or hello.restored_revision <= max(session.known_revision, 0):
             link.is_foreign = True
+            link.restored_id = theirs if not is_related and hello.restored_revision > 0 else 0
             relation = "another cluster than this client's"
             if is_related:
                 relation = "which a restore has replaced by"
@@ -99,6 +106,23 @@ def learn(session: Session, status: pb.StatusResult) -> None:
         session.known_revision = status.revision
 
 
+def note_answer(session: Session, answer: pb.Reply | pb.StreamItem) -> None:
+    """Notes whether an answer gives the program data of the cluster (CL7)."""
+    binding = session.binding
+    if binding.has_data or answer.code not in (pb.OK, pb.NOT_FOUND):
+        return
+    kind = answer.WhichOneof("result" if isinstance(answer, pb.Reply) else "item")
+    if kind == "config_get" and answer.code == pb.OK:
+        return
+    if kind == "range":
+        binding.has_data = bool(answer.range.kvs or answer.range.count)
+    elif isinstance(answer, pb.StreamItem):
+        binding.has_data = bool(kind == "backup" or answer.watch.events or answer.topic.messages)
+    else:
+        binding.has_data = answer.code == pb.OK
+    binding.has_found_nothing |= not binding.has_data
+
+
 def describe_foreign(session: Session) -> str:
     """Returns the address and error of an endpoint of another cluster, or ""."""
     links = session.router.links
@@ -106,14 +130,23 @@ def describe_foreign(session: Session) -> str:
 
 
 def end_foreign_streams(session: Session) -> None:
-    """Ends watches and subscriptions if other clusters answer at all given endpoints."""
+    """Ends watches and subscriptions if other clusters answer at all given endpoints.
+
+    A session without data then changes to a restored one (CL7).
+    """
     router = session.router
     if router.current or not all(
         link.has_failed and (link.learned or link.is_foreign) for link in router.links
     ):
         return
     router.forget_refusals()
-    why = "another cluster answers at all endpoints (restart this program to use it)"
+    advice = "restart this program to use it"
+    restored = [link.restored_id for link in router.links if link.restored_id and not link.learned]
+    if restored and session.binding.has_nothing_to_lose():
+        session.cluster_id, session.known_revision = restored[0], -1
+        _leave(session, "a restored cluster replaced the client's")
+        advice = "this client now uses it"
+    why = f"another cluster answers at all endpoints ({advice})"
     for call in list(session.calls):
         if call.endless and not call.wire_id:
             session.fail(call, pb.COMPACTED, f"{why}: {describe_foreign(session)}")

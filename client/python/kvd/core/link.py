@@ -72,6 +72,7 @@ class Link:
         self.is_spare = False  # tried only when the others are away
         self.is_shared = False  # may lead to another shard, which must not see the token
         self.is_foreign = False  # another cluster has answered its last connection
+        self.restored_id = 0  # with is_foreign: that cluster, if it is restored and unrelated
         self.timed_out = False  # an attempt to connect timed out, and none has succeeded since
         self.connect_wanted = False
         self.close_wanted = False

@@ -484,6 +484,7 @@ class Session:
             lineage.learn(self, reply.status)
         elif call and reply.code != pb.NO_LEADER:
             lineage.ask(self, link)
+            lineage.note_answer(self, reply)
         if call:
             answers.on_answer(self, link, call, reply)
         elif reply.id == link.login.wire_id != 0:
@@ -501,6 +502,7 @@ class Session:
             raise ProtocolError("a stream came where one answer was asked for")
         if item.code == pb.OK and item.WhichOneof("item"):
             lineage.ask(self, link)
+            lineage.note_answer(self, item)
             if not call.had_items:
                 # A quiet stream must not make its node look slow.
                 call.had_items = True
