@@ -139,7 +139,8 @@ restore:
   remote: ""
   # For a remote: a Secret whose key "identity" is the private key of age.
   identitySecret: ""
-  # A backup's file, or the folder of a set of shards. Empty: the newest backup.
+  # A backup's file, the folder of a set of shards, or a cluster's id in quotes. Empty: the newest
+  # backup.
   path: ""
 
 # For the Prometheus Operator.

@@ -171,6 +171,15 @@ def test_a_document_may_be_a_file_and_a_null_deletes_an_entry(helm, tmp_path):
         "users": {"a": {}}}
 
 
+@pytest.mark.parametrize("path, words", [
+    ("", ["/backups"]), ("1.snap", ["/backups/1.snap"]),
+    ("9007199254740993", ["/backups", "--cluster-id=9007199254740993"])])
+def test_a_restore_names_a_file_or_a_cluster(helm, path, words):
+    job = find(load(helm("--set=restore.claim=b", f"--set-string=restore.path={path}")),
+               "Job", "shop-kvd-restore")
+    assert job["spec"]["template"]["spec"]["containers"][0]["args"] == words
+
+
 def test_a_release_that_restores_applies_nothing(helm):
     assert "-apply" not in helm(FILE, SECURE, "--set=restore.claim=backups")
 

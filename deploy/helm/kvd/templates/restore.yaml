@@ -27,7 +27,7 @@ spec:
           {{- include "kvd.container" . | nindent 10 }}
           {{- include "kvd.nodeResources" . | nindent 10 }}
           {{- include "kvd.script" (.Files.Get "files/restore.sh") | nindent 10 }}
-          args: [{{ print "/backups/" .Values.restore.path | clean | quote }}{{ if gt (int .Values.shards) 1 }}, --shard={{ .shard }}{{ end }}]
+          args: [{{ if regexMatch "^[0-9]+$" .Values.restore.path }}/backups, --cluster-id={{ .Values.restore.path }}{{ else }}{{ print "/backups/" .Values.restore.path | clean | quote }}{{ end }}{{ if gt (int .Values.shards) 1 }}, --shard={{ .shard }}{{ end }}]
           {{- include "kvd.envFrom" (list . (and .Values.restore.remote .Values.backup.rcloneSecret)) | indent 10 }}
           {{- if or .Values.restore.remote (include "kvd.extraEnv" .) }}
           env:
