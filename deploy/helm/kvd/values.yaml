@@ -83,7 +83,8 @@ apply:
   # Users, roles, quotas, protected prefixes and settings, as a map or as the text of a file:
   #   users:
   #     shop: {roles: [shop], passwords: [{file: /run/secrets/shop/password}, {env: SHOP_NEXT}]}
-  # document: {}
+  # Prefer a text: with --reuse-values Helm keeps each entry of a map, even if it is set to null.
+  # document: ""
   # Deletes what the document lacks.
   prune: false
   # Names of Secrets. Each key is the file /run/secrets/SECRET/KEY.

@@ -198,6 +198,26 @@ def test_a_service_returns_to_the_cluster_of_its_cache(cluster, tmp_path, is_sha
         assert running.wait_lines(4) == ["cached", "imported", "saved", "later"]
 
 
+def test_clients_of_shards_outlast_the_empty_cluster(cluster, tmp_path):
+    for step in "init", "on":
+        run(KVCTL, "-e", cluster.endpoints(), "shard", step)
+    put(cluster, "saved")
+    with (service(cluster, tmp_path) as running,
+          kvd.Client(cluster.endpoints(), timeout=PATIENCE_S) as client):
+        assert client.get("app/host") == b"saved" and running.wait_lines(1) == ["saved"]
+        save(cluster.endpoints(), tmp_path / "backup")
+        wipe(cluster)
+        cluster.heal()
+        for step in "init", "on":
+            run(KVCTL, "-e", cluster.endpoints(), "shard", step)
+        wait_until(lambda: "unavailable" in running.errors(), "the warning")
+        restore_in_place(cluster, tmp_path / "backup")
+        run(KVCTL, "-e", cluster.endpoints(), "shard", "repair", cluster.endpoints())
+        assert client.get("app/host") == b"saved"
+        put(cluster, "later")
+        assert running.wait_lines(2) == ["saved", "later"]
+
+
 def test_python_clients_follow_the_restore_or_say_why_not(cluster, tmp_path):
     def connect():
         return kvd.Client(cluster.endpoints(), timeout=PATIENCE_S)

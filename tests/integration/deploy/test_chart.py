@@ -249,6 +249,15 @@ def test_the_api_server_accepts_the_common_values(namespace):
         namespace.kubectl(*APPLY, "--dry-run=server", "-f-", input=text)
 
 
+def test_an_upgrade_replaces_the_text_of_the_document(namespace):
+    """Helm would merge a map with its former entries."""
+    words = "kvd", CHART, IMAGE, "--no-hooks", QUICKLY
+    namespace.helm("install", *words, "--set=apply.document=users: {b: {}}")
+    for values in "apply.document=users: {a: {}}", "backup.keep=5":
+        namespace.helm("upgrade", *words, "--reuse-values", f"--set={values}")
+        assert namespace.config_map("kvd-apply") == {"document.yaml": "users: {a: {}}"}
+
+
 def test_a_parent_chart_gets_a_second_cluster(namespace, tmp_path):
     shutil.copytree(CHART, tmp_path / "charts/kvd")
     names = ["cache", "locks"]

@@ -24,7 +24,8 @@ def load(text):
 
 
 def find(objects, kind, name):
-    (found,) = (each for each in objects if (each["kind"], each["metadata"]["name"]) == (kind, name))
+    (found,) = (each for each in objects
+                if (each["kind"], each["metadata"]["name"]) == (kind, name))
     return found
 
 
@@ -41,16 +42,16 @@ def pods(helm, objects):
     others = [each for values in ("settings.voters=3", "restore.remote=s:b")
               for each in load(helm(FILE, SECURE, REMOTE, f"--set={values}"))]
     found = {pod["spec"]["containers"][0]["name"]: pod for pod in templates(objects + others)}
-    assert set(found) == set("kvd controller rebalance prepare backup settings restore apply".split())
+    assert sorted(found) == "apply backup controller kvd prepare rebalance restore settings".split()
     return found
 
 
 @pytest.mark.parametrize("values, name", [
-    ("nameOverride=", "shop-kvd"), ("nameOverride=cache", "shop-cache"), ("nameOverride=hop", "shop"),
-    ("nameOverride=cache,fullnameOverride=store", "store")])
+    ("nameOverride=", "shop-kvd"), ("nameOverride=cache", "shop-cache"),
+    ("nameOverride=hop", "shop"), ("nameOverride=cache,fullnameOverride=store", "store")])
 def test_the_names(helm, values, name):
     text = helm(SECURE, REMOTE, f"--set=shards=2,{values}")
-    assert find(load(text), "StatefulSet", f"{name}-s2")["spec"]["serviceName"] == f"{name}-s2-peers"
+    assert specs(load(text), "StatefulSet")[1]["serviceName"] == f"{name}-s2-peers"
     assert ("shop-kvd" in text) == (name == "shop-kvd")
 
 
@@ -75,12 +76,14 @@ def test_pods_have_the_standard_labels_and_services_select_only_nodes(objects, p
         component = {"kvd": "node", "controller": "controller"}.get(name, "job")
         assert labels == {f"app.kubernetes.io/{key}": value for key, value in {
             "name": "store" if name == "kvd" else f"store-{component}", "instance": "shop",
-            "version": "13", "component": component, "part-of": "store", "managed-by": "Helm"}.items()}
+            "version": "13", "component": component, "part-of": "store",
+            "managed-by": "Helm"}.items()}
         assert any(service["selector"].items() <= labels.items()
                    for service in specs(objects, "Service")) == (name == "kvd")
 
 
-@pytest.mark.parametrize("tag, version", [("1.2@sha256:00", "1.2"), ("_a" + 60 * "b" + "-c", "a" + 60 * "b")])
+@pytest.mark.parametrize("tag, version", [("1.2@sha256:00", "1.2"),
+                                          ("_a" + 60 * "b" + "-c", "a" + 60 * "b")])
 def test_any_tag_gives_a_valid_label_and_the_users_labels_win(helm, tag, version):
     node, _ = templates(load(helm(f"--set=image.tag={tag}",
                                   r"--set=commonLabels.app\.kubernetes\.io/instance=mine")))
@@ -217,7 +220,8 @@ def test_a_release_that_restores_applies_nothing(helm):
     ("apply: {prune: true}", "need apply.document"),
     ("apply: {document: {user: {}}}", "'users', 'roles'"),
     ("apply: {document: {users: {a: {passwords: [hunter2]}}}}", "users/a/passwords/0"),
-    ("apply: {document: 'settings: {voters: 3}'}\nsettings: {voters: 5}", "two Jobs would set voters"),
+    ("apply: {document: 'settings: {voters: 3}'}\nsettings: {voters: 5}",
+     "two Jobs would set voters"),
     ("apply: {document: 'settings: [3]'}", None),
     ("apply: {document: '{ not YAML'}", None),
 ])

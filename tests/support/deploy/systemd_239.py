@@ -51,8 +51,8 @@ class Unit:
         (line,) = self.lines["ExecStart"]
         command = [self.place(word) for word in line.split()]
         if "SystemCallFilter" in self.lines:
-            command = [sys.executable, __file__, "".join(self.lines.get("SystemCallErrorNumber", [])),
-                       ",".join(self.allowed_calls()), *command]
+            error = "".join(self.lines.get("SystemCallErrorNumber", []))
+            command = [sys.executable, __file__, error, ",".join(self.allowed_calls()), *command]
         with open(self.log, "a") as log, subprocess.Popen(
                 command, env=self.environment() | variables, cwd=self.log.parent,
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log) as process:

@@ -56,7 +56,7 @@ spec:
         {{- include "kvd.volumes" . | nindent 8 }}
 {{- end }}
 
-{{- /* Takes a text or a map. With --reuse-values, Helm keeps a deleted entry as null. */}}
+{{- /* Takes a text or a map. An entry that a later file of values deletes is null. */}}
 {{- define "kvd.document" -}}
 {{- if kindIs "string" . }}{{ . }}
 {{- else }}
