@@ -85,7 +85,8 @@ apply:
   #     shop: {roles: [shop], passwords: [{file: /run/secrets/shop/password}, {env: SHOP_NEXT}]}
   # Prefer a text: with --reuse-values Helm keeps each entry of a map, even if it is set to null.
   # document: ""
-  # Deletes what the document lacks.
+  # true deletes what the document's sections lack. "force" adds --yes, which allows the deletion of
+  # more than half of a section.
   prune: false
   # Names of Secrets. Each key is the file /run/secrets/SECRET/KEY.
   secrets: []

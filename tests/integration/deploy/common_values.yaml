@@ -75,8 +75,9 @@ extraDeploy:
 apply:
   document:
     users:
+      root: {roles: [root]}
       shop: {roles: [shop], passwords: [{file: /run/secrets/shop/password}, {env: SHOP_NEXT}]}
     settings: {lease-limit: 2000000}
-  prune: true
+  prune: force
   secrets: [shop]
   envSecrets: [next]

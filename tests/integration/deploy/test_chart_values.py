@@ -158,7 +158,7 @@ def test_the_hook_gets_the_document_its_secrets_and_the_login(objects, pods):
     assert find(objects, "Job", "store-apply")["metadata"]["annotations"]["helm.sh/hook"] == (
         "post-install,post-upgrade,post-rollback")
     (container,) = pods["apply"]["spec"]["containers"]
-    assert container["args"] == ["/run/kvd-apply/document.yaml", "--prune"]
+    assert container["args"] == ["/run/kvd-apply/document.yaml", "--prune", "--yes"]
     assert {each["name"] for each in container["env"]} >= {"KVCTL_CA", "KVCTL_PASSWORD_FILE"}
     assert [name for name, pod in pods.items() if "/run/secrets/shop" in str(pod)] == ["apply"]
 
@@ -218,6 +218,8 @@ def test_a_release_that_restores_applies_nothing(helm):
     ("service: {nodePorts: {redis: 30079}}", "needs service.type"),
     ("service: {externalIPs: [192.0.2.1]}", "would open all data"),
     ("apply: {prune: true}", "need apply.document"),
+    ("apply: {prune: true, document: 'users: {}'}\nreplicas: 1\nrootPasswordSecret: a",
+     "would delete the chart's login"),
     ("apply: {document: {user: {}}}", "'users', 'roles'"),
     ("apply: {document: {users: {a: {passwords: [hunter2]}}}}", "users/a/passwords/0"),
     ("apply: {document: 'settings: {voters: 3}'}\nsettings: {voters: 5}",

@@ -7,9 +7,6 @@ if ! kvctl apply --help >/dev/null 2>&1; then
     echo "apply.document needs an image of 0.13.0 or newer: change image.tag" >&2
     exit 1
 fi
-until kvctl health; do
-    sleep 1
-done
 # Another Job adds the shards, and copies only a part of the settings to them.
 for name in $SHARDS; do
     echo "waiting until $name is a shard"
@@ -20,7 +17,7 @@ done
 until kvctl apply "$@"; do
     code=$?
     case $code in
-    3 | 5) sleep 1 ;; # an upgrade replaces the nodes meanwhile
+    3 | 5) sleep 1 ;; # the nodes start, or an upgrade replaces them
     *) exit "$code" ;;
     esac
 done

@@ -27,7 +27,7 @@ spec:
           {{- include "kvd.container" . | nindent 10 }}
           {{- include "kvd.resources" (list . "50m" "64Mi" "256Mi") | nindent 10 }}
           {{- include "kvd.script" (.Files.Get "files/apply.sh") | nindent 10 }}
-          args: [/run/kvd-apply/document.yaml{{ if $apply.prune }}, --prune{{ end }}]
+          args: [/run/kvd-apply/document.yaml{{ if $apply.prune }}, --prune{{ end }}{{ if eq (toString $apply.prune) "force" }}, --yes{{ end }}]
           {{- include "kvd.envFrom" (prepend ($apply.envSecrets | default list) .) | indent 10 }}
           env:
             {{- if .Values.shards }}

@@ -181,7 +181,11 @@
 {{- fail "apply.prune, apply.secrets and apply.envSecrets need apply.document" }}
 {{- end }}
 {{- with $apply.document }}
-{{- range $setting, $_ := (include "kvd.document" . | fromYaml).settings }}
+{{- $document := include "kvd.document" . | fromYaml }}
+{{- if and $apply.prune $.Values.rootPasswordSecret (kindIs "map" $document.users) (not (hasKey $document.users "root")) }}
+{{- fail "apply.prune would delete the chart's login: add \"root: {roles: [root]}\" to the users of apply.document" }}
+{{- end }}
+{{- range $setting, $_ := $document.settings }}
 {{- if not (kindIs "invalid" (index ($.Values.settings | default dict) (toString $setting))) }}
 {{- fail (printf "two Jobs would set %s: remove it from settings or from apply.document" $setting) }}
 {{- end }}
