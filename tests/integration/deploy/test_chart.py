@@ -462,6 +462,36 @@ def test_shards_grow_shrink_and_are_restored(release, request, source):
     check(2)
 
 
+@pytest.mark.parametrize("shards", [2, pytest.param(0, marks=long)])
+def test_the_hook_applies_the_document_of_the_manual(release, tmp_path, shards):
+    def check_login(password, fails=False):
+        (tmp_path / "password").write_text(password)
+        for shard in [[f"--shard={n + 1}"] for n in range(shards)] or [[]]:
+            said = release.kubelet.client(
+                KVCTL, "--endpoints=kvd-0.kvd-peers:4700", f"--ca={release.ca.cert}", "--user=shop",
+                f"--password-file={tmp_path}/password", "--timeout=60s", *shard,
+                "config", "get", "voters", fails=fails)
+            assert ("UNAUTHENTICATED" in said) == fails
+
+    manual = (ROOT / "docs/operations/kubernetes.md").read_text()
+    (tmp_path / "values").write_text(re.search(r"```yaml\n(apply:.*?)```", manual, re.S)[1])
+    release.namespace.create("secrets", "shop", stringData={"password": "the first one"})
+    release.namespace.create("secrets", "next", stringData={"SHOP_NEXT": "the second one"})
+    release.install(f"replicas=1,shards={shards},{SECURE}", f"--values={tmp_path}/values")
+    check_login("the first one")
+    nodes = release.nodes()
+    release.upgrade("apply.envSecrets={next},apply.prune=true",
+                    "--set-literal=apply.document=users: {root: {roles: [root]}, "
+                    "shop: {passwords: [{env: SHOP_NEXT}]}}")
+    check_login("the second one")
+    check_login("the first one", fails=True)
+    release.upgrade("apply.document=rolls: []", fails=True)
+    assert "rolls" in release.last("kvd-apply").log.read_text()
+    release.namespace.helm("rollback", "kvd", "1")
+    check_login("the first one")
+    assert release.nodes() == nodes
+
+
 @long
 def test_a_release_becomes_shard_1(release):
     release.install("replicas=1")
