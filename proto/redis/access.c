@@ -63,7 +63,7 @@ void kv_redis_set_user(struct kv_redis_client *client,
     if (client->is_stranger || (user->name && users->mode != KV__AUTH_MODE__AUTH_OFF)) {
         find_denied(client->host, user, &client->denied);
     }
-    if (strcmp(client->user_name, name) != 0) {
+    if (!users->login_has_ended && strcmp(client->user_name, name) != 0) {
         client->host->lock(client->host->arg);
         snprintf(client->user_name, sizeof client->user_name, "%s", name);
         client->host->unlock(client->host->arg);

@@ -143,6 +143,7 @@ struct kv_redis_users {
     bool exist;
     bool default_is_closed; /* a client needs a password to be `default`, or cannot be it */
     bool are_loading;       /* users are on, and the node has not read them yet */
+    bool login_has_ended;   /* the client is a stranger now, and is listed as its former user */
 };
 
 /* A bit for each row of the table of commands. */

@@ -224,8 +224,8 @@ static bool is_type(const struct kv_redis_call *call, uint32_t word)
     return false;
 }
 
-/* KILL USER takes any name, because the connections of a deleted user stay open. A peer has checked
- * the name of its question. */
+/* KILL USER takes any name, because scripts send it after DELUSER. A peer has checked the name of
+ * its question. */
 static bool is_user(const struct kv_redis_call *call, uint32_t word)
 {
     const struct kv_slice given = call->words[word];

@@ -201,6 +201,9 @@ conclude(struct kv_conn *conn, struct kv_pipeline_command *command, struct kv_sl
     if (call->outcome == KV_MEMCACHED_FAILED && call->is_partial) {
         kv_memcached_abandon(&client_of(conn)->reader);
     }
+    if (call->outcome == KV_MEMCACHED_FAILED && kv_login_has_ended(conn)) {
+        kv_pipeline_close(conn);
+    }
     kv_memcached_tally_add(client_of(conn)->tally, call);
     return 0;
 }

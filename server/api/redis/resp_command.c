@@ -222,6 +222,9 @@ conclude(struct kv_conn *conn, struct kv_pipeline_command *command, struct kv_sl
           call,
           *answer,
           kv_resp_is_blocked(conn, request) ? 0 : conn->thread->now_ns - request->arrived_ns);
+    if (answer->size > 0 && answer->data[0] == '-') {
+        kv_resp_note_error(resp, *answer);
+    }
     if (call->is_silent) {
         answer->size = 0;
     }

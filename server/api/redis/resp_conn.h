@@ -126,6 +126,7 @@ struct resp_conn {
     bool began_pause; /* the last command is an EXEC that has begun a CLIENT PAUSE */
     /* What client.user was found by. */
     uint64_t directory_number, identity;
+    uint64_t user_id; /* of client.user_name; 0: that is no user */
     /* Of the pop that waits: the directory by which the user may do it; 0: by none. */
     uint64_t pop_permitted_by;
     bool is_pop_revoked;
@@ -270,8 +271,11 @@ void kv_resp_note_usage(struct resp_conn *resp);
 /* Gives resp->client the user of the connection. Each function of the protocol that looks at the
  * user calls it first, since the thread may have another directory. */
 void kv_resp_find_user(struct resp_conn *resp);
-/* Ends MONITOR, and a pop that waits, when the user may not do them any more. */
+/* Ends MONITOR, and a pop that waits, when the user may not do them any more. Ends the connection
+ * of a deleted user. */
 void kv_resp_recheck(struct resp_conn *resp);
+/* Ends the connection after its last answer, if this error is the NOAUTH of an ended login. */
+void kv_resp_note_error(struct resp_conn *resp, struct kv_slice error);
 /* Does what follows from a command that the front has answered alone. */
 void kv_resp_conclude(struct resp_conn *resp,
                       const struct kv_redis_call *call,

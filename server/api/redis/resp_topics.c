@@ -616,6 +616,14 @@ static void take_end(struct resp_conn *resp, struct resp_topic *topic, struct kv
     }
 }
 
+/* Sentinel clients would take a published message for a failover. Only kv_resp_tell_leader()
+ * announces one. The check is here, because every way to publish ends here. */
+static bool is_false_switch(const struct resp_topic *topic, const struct kv_push *message)
+{
+    return kv_slice_equal(message->name, kv_slice_str(KV_REDIS_SWITCH_CHANNEL)) &&
+           topic->name.scope != KV_REDIS_SHARD;
+}
+
 void kv_resp_topic_item(struct resp_conn *resp, struct kv_net_answer *answer, struct kv_slice bytes)
 {
     struct resp_topic *topic = answer->request->owner;
@@ -630,7 +638,7 @@ void kv_resp_topic_item(struct resp_conn *resp, struct kv_net_answer *answer, st
         }
     } else if (push.kind == KV_PUSH_BEGUN) {
         confirm(resp, topic);
-    } else if (is_heard(resp, topic)) {
+    } else if (is_heard(resp, topic) && !is_false_switch(topic, &push)) {
         if (!topic->is_answered && topic->place >= resp->held_until) {
             resp->held_until = topic->place + 1;
         }

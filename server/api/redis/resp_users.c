@@ -97,11 +97,13 @@ static KV_APART void set_user(struct resp_conn *resp, const struct kv_conn_login
             is_outside ||
             (!directory->nobody && (has_default || directory->mode == KV__AUTH_MODE__AUTH_ON)),
         .are_loading = directory->is_closed,
+        .login_has_ended = kv_login_has_ended(&resp->conn),
     };
     const struct kv_redis_user user = user_of(thread, login->is_stranger ? NULL : login->user);
 
     resp->directory_number = directory->number;
     resp->identity = login->identity;
+    resp->user_id = users.login_has_ended ? resp->user_id : user.id;
     kv_redis_set_user(&resp->client, &users, &user);
 }
 
@@ -114,6 +116,35 @@ KV_INLINE void kv_resp_find_user(struct resp_conn *resp)
         resp->identity != login->identity) {
         set_user(resp, login);
     }
+}
+
+/* ---------------------------------------------------------------- logins that have ended */
+
+/* Most clients log in only when they connect, so they need a new connection. */
+static void close_if_login_has_ended(struct resp_conn *resp)
+{
+    if (kv_login_has_ended(&resp->conn) && !resp->conn.login.attempt) {
+        kv_pipeline_close(&resp->conn);
+    }
+}
+
+void kv_resp_note_error(struct resp_conn *resp, struct kv_slice error)
+{
+    if (kv_slice_has_prefix(error, kv_slice_str("-" KV_REDIS_NOAUTH))) {
+        close_if_login_has_ended(resp);
+    }
+}
+
+static bool is_user_deleted(const struct resp_conn *resp)
+{
+    const struct kv_directory_user *user;
+
+    if (!resp->client.users.login_has_ended || resp->user_id == 0) {
+        return false;
+    }
+    user =
+        kv_directory_find(resp->conn.thread->login.directory, kv_slice_str(resp->client.user_name));
+    return !user || user->id != resp->user_id;
 }
 
 /* ---------------------------------------------------------------- commands that last */
@@ -131,6 +162,10 @@ void kv_resp_recheck(struct resp_conn *resp)
         !kv_redis_monitor_goes_on(&resp->client, &out)) {
         kv_conn_put(&resp->conn, out.status);
         kv_conn_end(&resp->conn);
+    }
+    /* A subscriber gets NOAUTH first, with the end of its subscriptions. */
+    if (is_user_deleted(resp) && resp->client.n_topics == 0) {
+        close_if_login_has_ended(resp);
     }
 }
 
@@ -152,6 +187,7 @@ void kv_resp_conclude(struct resp_conn *resp,
 {
     if (call->is_denied) {
         audit_denial(resp, call);
+        resp->client.closes |= kv_login_has_ended(&resp->conn);
     } else if (kv_redis_is_privileged(call)) {
         kv_usage_privileged(&resp->conn, kv_redis_name_of_command(call));
     }

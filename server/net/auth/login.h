@@ -62,6 +62,13 @@ const struct kv_conn_login *kv_login_of(struct kv_conn *conn);
  * on, and it has no user. KV_PERMISSION: it is outside of open-to, and has not logged in.
  * KV_NO_LEADER: the directory is closed. */
 int kv_login_check(struct kv_conn *conn, struct kv_error *ret_error) KV_MUST_CHECK;
+/* Tells whether the connection is a stranger because its login has ended. */
+static inline bool kv_login_has_ended(struct kv_conn *conn)
+{
+    const struct kv_conn_login *login = kv_login_of(conn);
+
+    return login->state == KV_LOGIN_ENDED && login->is_stranger;
+}
 /* Logs out. Requests and subscriptions in progress keep their identity. */
 void kv_login_reset(struct kv_conn *conn);
 /* Overwrites bytes of conn->in that are done with, and the unused rest of that buffer. */
