@@ -303,13 +303,13 @@ static bool get_http_status(void *arg, bool scrape, struct kv_node_status *ret_s
     return true;
 }
 
-static void on_status(void *arg, Kv__StatusResult *status)
+static void on_status(void *arg, uint64_t identity, Kv__StatusResult *status)
 {
     struct app *app = arg;
 
     kv_server_fill_status(app->server, status);
     kv_security_fill_status(&app->security, status);
-    kv_warnings_fill_status(&app->warnings, app->node, status);
+    kv_warnings_fill_status(&app->warnings, app->node, identity, status);
 }
 
 static void on_usage(void *arg, Kv__UsageReportResult *usage)

@@ -4,10 +4,12 @@
 #include "common/log.h"
 #include "common/math/min_max.h"
 #include "common/text/spelling.h"
+#include "proto/bytes.h"
 #include "proto/shards/slot.h"
-#include "server/api/dynamodb/keeper_host.h"
 #include "server/machine/access/users.h"
 #include "server/machine/state/evict_streams.h"
+#include "server/net/auth/logins.h"
+#include "server/net/server.h"
 #include "server/node/shards/report.h"
 #include "server/process.h"
 
@@ -66,6 +68,8 @@ enum {
     BACKUP_AGE_HOURS = 25,           /* as for the alert KvdNoBackup */
 };
 
+#define ASK_OPERATOR "; a user with the permission operate sees the table's name"
+
 static uint64_t percent_of(uint64_t bytes, unsigned percent)
 {
     return bytes / 100 * percent;
@@ -86,6 +90,15 @@ static void add(struct kv_warning_list *list, enum kind kind, const char *format
         kv_vformat(warning->text, sizeof warning->text, format, arguments);
         va_end(arguments);
     }
+}
+
+/* Notes that the last warning names a table. */
+static void name_table(struct kv_warning_list *list, const char *table, const char *nameless_text)
+{
+    struct kv_warning *warning = &list->items[list->n - 1];
+
+    kv_format(warning->table, sizeof warning->table, "%s", table);
+    warning->nameless_text = nameless_text;
 }
 
 static unsigned count(const struct kv_warning_list *list, enum kind kind)
@@ -246,6 +259,10 @@ static void look_at_streams(const struct kv_warnings *warnings,
             "retention: lower dynamodb-stream-retention, or raise data-limit",
             tables->evicted.name,
             and_others(&tables->evicted));
+        name_table(found,
+                   tables->evicted.name,
+                   "a full store has dropped stream records of a DynamoDB table within their "
+                   "retention" ASK_OPERATOR);
         return;
     }
     if (tables->streamed.count == 0 ||
@@ -257,6 +274,7 @@ static void look_at_streams(const struct kv_warnings *warnings,
         if (before->items[i].kind == STREAMS_FILL_STORE &&
             strncmp(before->items[i].text, forecast, sizeof forecast - 1) == 0) {
             add(found, STREAMS_FILL_STORE, "%s", before->items[i].text);
+            name_table(found, before->items[i].table, before->items[i].nameless_text);
             return;
         }
     }
@@ -268,6 +286,10 @@ static void look_at_streams(const struct kv_warnings *warnings,
             forecast,
             kv_format_time(warnings->config->dynamodb_stream_retention_ms, retention),
             tables->streamed.name);
+        name_table(found,
+                   tables->streamed.name,
+                   "at their present rate, DynamoDB streams fill the store within their "
+                   "retention" ASK_OPERATOR);
     }
 }
 
@@ -298,6 +320,10 @@ static void look_at_tables(const struct kv_warnings *warnings,
             tables->recoverable.name,
             and_others(&tables->recoverable),
             BACKUP_AGE_HOURS);
+        name_table(found,
+                   tables->recoverable.name,
+                   "a DynamoDB table asks for point-in-time recovery, but no recent backup was "
+                   "reported" ASK_OPERATOR);
     }
     if (tables->unprotected.count > 0) {
         add(found,
@@ -308,6 +334,10 @@ static void look_at_tables(const struct kv_warnings *warnings,
             and_others(&tables->unprotected),
             warnings->config->dynamodb_prefix,
             tables->unprotected.name);
+        name_table(found,
+                   tables->unprotected.name,
+                   "a DynamoDB table has deletion protection, but FLUSHALL would delete "
+                   "it" ASK_OPERATOR);
     }
 }
 
@@ -409,8 +439,34 @@ void kv_warnings_update(struct kv_warnings *warnings,
     }
 }
 
+static bool may_know_table(const struct kv_warnings *warnings, uint64_t identity, const char *table)
+{
+    const struct kv_directory *directory = kv_logins_directory(kv_server_logins(warnings->server));
+    const struct kv_directory_user *user = identity == KV_IDENTITY_NOBODY
+                                               ? directory->nobody
+                                               : kv_directory_identify(directory, identity);
+    char prefix[KV_DYNAMO_PREFIX_BYTES_MAX + KV_DYNAMO_NAME_BYTES_MAX + sizeof "/"];
+    Kv__KeyRange range = KV__KEY_RANGE__INIT;
+    const struct kv_need need = {.kind = KV_NEED_KEYS, .rights = KV_RIGHT_READ, .range = &range};
+    struct kv_rights *rights;
+    bool may_read;
+
+    if (directory->mode != KV__AUTH_MODE__AUTH_ON || identity == KV_IDENTITY_ADMINISTRATOR ||
+        (user && (user->is_root || user->operates))) {
+        return true;
+    }
+    kv_format(prefix, sizeof prefix, "%s%s/", warnings->config->dynamodb_prefix, table);
+    range.start = kv_proto_str(prefix);
+    range.special = KV__KEY_RANGE__SPECIAL__PREFIX;
+    rights = user ? kv_directory_rights(directory, user) : NULL;
+    may_read = rights && kv_rights_lack(rights, &need) == 0;
+    kv_rights_release(rights);
+    return may_read;
+}
+
 void kv_warnings_fill_status(struct kv_warnings *warnings,
                              struct kv_node *node,
+                             uint64_t identity,
                              Kv__StatusResult *result)
 {
     struct kv_node_status status;
@@ -418,7 +474,11 @@ void kv_warnings_fill_status(struct kv_warnings *warnings,
     kv_node_status_get(node, &status);
     look(warnings, node, &status);
     for (size_t i = 0; i < warnings->current.n; i++) {
-        warnings->texts[i] = warnings->current.items[i].text;
+        const struct kv_warning *warning = &warnings->current.items[i];
+        const bool is_shown =
+            !warning->nameless_text || may_know_table(warnings, identity, warning->table);
+
+        warnings->texts[i] = (char *)(uintptr_t)(is_shown ? warning->text : warning->nameless_text);
     }
     result->warnings = warnings->texts;
     result->n_warnings = warnings->current.n;

@@ -3,6 +3,7 @@
 #ifndef KV_WARNINGS_H
 #define KV_WARNINGS_H
 
+#include "server/api/dynamodb/keeper_host.h"
 #include "server/node/node.h"
 #include "server/security.h"
 
@@ -14,6 +15,8 @@ enum { KV_WARNINGS_MAX = 27 + KV_MEMBERS_MAX };
 struct kv_warning {
     unsigned kind;
     char text[KV_ERROR_MESSAGE_SIZE];
+    char table[KV_DYNAMO_NAME_BYTES_MAX + 1]; /* that the text names; "": none */
+    const char *nameless_text;                /* for users who may not know that table */
 };
 
 struct kv_warning_list {
@@ -45,9 +48,11 @@ void kv_warnings_init(struct kv_warnings *warnings,
 void kv_warnings_update(struct kv_warnings *warnings,
                         const struct kv_node *node,
                         struct kv_node_status *status);
-/* Looks for trouble now, and fills in the texts. They last until the next call of this module. */
+/* Looks for trouble now, and fills in the texts that this identity may see. They last until the
+ * next call of this module. */
 void kv_warnings_fill_status(struct kv_warnings *warnings,
                              struct kv_node *node,
+                             uint64_t identity,
                              Kv__StatusResult *result);
 
 #endif

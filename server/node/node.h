@@ -215,9 +215,9 @@ struct kv_node_ops {
     void (*changed)(void *arg);
     /* Since 1970, for messages and the setting `epoch`; NULL: nobody knows. */
     int64_t (*time_ms)(void *arg);
-    /* Fills what a status tells of clients and their requests; its arrays are borrowed until the
-     * answer has left. NULL: nothing is told. */
-    void (*clients)(void *arg, Kv__StatusResult *status);
+    /* Fills what a status for this identity tells of clients and their requests; its arrays are
+     * borrowed until the answer has left. NULL: nothing is told. */
+    void (*clients)(void *arg, uint64_t identity, Kv__StatusResult *status);
     /* Fills the answer to a UsageReport, likewise. NULL: it is empty. */
     void (*usage)(void *arg, Kv__UsageReportResult *usage);
     /* A user with a rate of work has caused so much on this node. age_ms: of a write's entry, which

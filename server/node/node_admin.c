@@ -110,7 +110,7 @@ static void answer_status(struct kv_node *node, struct kv_op *op)
     fill_slow_turns(&status.turns, &result);
     fill_memory(&status, &memory, &result);
     if (node->options.ops->clients) {
-        node->options.ops->clients(node->options.arg, &result);
+        node->options.ops->clients(node->options.arg, op->request->identity, &result);
     }
     reply.result_case = KV__REPLY__RESULT_STATUS;
     reply.status = &result;

@@ -263,10 +263,11 @@ static void on_changed(void *arg)
     (void)arg;
 }
 
-static void on_clients(void *arg, Kv__StatusResult *status)
+static void on_clients(void *arg, uint64_t identity, Kv__StatusResult *status)
 {
     const struct sim_node *node = arg;
 
+    (void)identity;
     for (const struct sim_conn *conn = node->conns; conn; conn = conn->next) {
         status->connections++;
     }

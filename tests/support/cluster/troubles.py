@@ -14,9 +14,9 @@ def shown(node):
     return dict(zip(kinds, texts))
 
 
-def console_status(node):
+def console_status(node, **headers):
     url = f"http://{HOST}:{node.ports['http']}/console/api/status"
-    request = urllib.request.Request(url, headers={"Kvd-Console": "1"})
+    request = urllib.request.Request(url, headers={"Kvd-Console": "1", **headers})
     with urllib.request.urlopen(request, timeout=PATIENCE_S) as answer:
         return answer.read().decode()
 
