@@ -93,6 +93,12 @@ struct kv_client_options {
     /* Everything goes to the cluster of the endpoints, also if that is one shard of several. No
      * call may name a shard. local_dir implies it. */
     bool direct;
+    /* Lets the password change while the client runs; NULL: it stays. The client's own thread calls
+     * it before it sends a password, so it must be quick and must not use the client. It writes the
+     * present password as a string of at most `size` bytes, or returns false. A new password is
+     * tried first, and then the former one. */
+    bool (*read_password)(void *arg, char *ret_password, size_t size);
+    void *read_password_arg;
 };
 
 /* Does not wait for a connection: it is made by the first request. KV_INVALID (an option, or a

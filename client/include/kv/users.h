@@ -106,11 +106,21 @@ struct kv_user_change {
     const char *redis_rules;
     bool logout; /* ends the user's logins and tokens */
     struct kv_call_options call;
+    /* For a rotation, from release 0.13.0 on. A user has at most two passwords, and two stored
+     * access keys. A key has an id of 20 upper-case letters and digits, and a secret of 32 to 64
+     * characters of ASCII without spaces. */
+    const char *remove_password;
+    const char *add_password;
+    const char *remove_access_key_id;
+    const char *add_access_key_id;
+    const char *add_access_key_secret;
 };
-/* Creates or changes a user; change may be NULL. A new password ends the user's logins. Every user
- * may change its own password, and the client then goes on with the new one.
- * KV_NOT_FOUND: also a role that does not exist. KV_TOO_LARGE: there are 10000 users, or the user
- * has 32 roles. KV_CONDITION_FAILED: no user with the role root could log in afterwards. */
+/* Creates or changes a user; change may be NULL. `password` replaces all passwords, and each one
+ * that goes ends its logins. Every user may change its own passwords. After `password` the client
+ * goes on with that one; after `add_password` it needs kv_client_options.read_password.
+ * KV_NOT_FOUND: also a role that does not exist, and a password or key to remove. KV_TOO_LARGE:
+ * there are 10000 users, or the user would have over 32 roles, two passwords or two keys.
+ * KV_CONDITION_FAILED: no user with the role root could log in afterwards. */
 int kv_user_set(struct kv_client *client,
                 const char *name,
                 const struct kv_user_change *change,
@@ -139,6 +149,9 @@ struct kv_user_info {
     uint64_t work; /* elements of one command, as the setting work-limit counts them */
     uint64_t work_per_s;
     const char *redis_rules; /* commands of the Redis port, as "+@all -flushall"; "": all */
+    size_t n_passwords;
+    size_t n_access_keys; /* stored ones */
+    const char *const *access_key_ids;
 };
 struct kv_user_list {
     size_t n_users;

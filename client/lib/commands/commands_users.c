@@ -255,6 +255,39 @@ static void fill_ways_in(const struct kv_user_change *change, Kv__UserSet *comma
     command->logout = change->logout;
 }
 
+/* The messages that a UserSet borrows for a rotation. */
+struct rotation {
+    Kv__Password removed, added, *passwords[2];
+    Kv__AccessKey key, *keys[1];
+};
+
+static Kv__Password *fill_password(const char *text, Kv__Password *ret_password)
+{
+    kv__password__init(ret_password);
+    ret_password->secret_case = KV__PASSWORD__SECRET_PLAIN;
+    ret_password->plain = kv_bytes_to_proto(kv_bytes_str(text_of(text)));
+    return ret_password;
+}
+
+static void
+fill_rotation(const struct kv_user_change *change, struct rotation *rotation, Kv__UserSet *command)
+{
+    rotation->passwords[0] = fill_password(change->remove_password, &rotation->removed);
+    rotation->passwords[1] = fill_password(change->add_password, &rotation->added);
+    kv__access_key__init(&rotation->key);
+    rotation->key.id = text_of(change->add_access_key_id);
+    rotation->key.secret = text_of(change->add_access_key_secret);
+    rotation->keys[0] = &rotation->key;
+    command->n_remove_passwords = change->remove_password != NULL;
+    command->remove_passwords = &rotation->passwords[0];
+    command->n_add_passwords = change->add_password != NULL;
+    command->add_passwords = &rotation->passwords[1];
+    command->n_remove_access_keys = change->remove_access_key_id != NULL;
+    command->remove_access_keys = (char **)&change->remove_access_key_id;
+    command->n_add_access_keys = change->add_access_key_id || change->add_access_key_secret;
+    command->add_access_keys = rotation->keys;
+}
+
 int kv_user_set(struct kv_client *client,
                 const char *name,
                 const struct kv_user_change *change,
@@ -263,6 +296,7 @@ int kv_user_set(struct kv_client *client,
     const struct kv_user_change asked = change ? *change : (struct kv_user_change){0};
     const struct kv_typed typed = {client, &asked.call, ret_error};
     Kv__UserSet command = KV__USER_SET__INIT;
+    struct rotation rotation;
 
     if (asked.password && asked.no_password) {
         return kv_error_set(ret_error, KV_INVALID, "name password or no_password, not both");
@@ -276,6 +310,7 @@ int kv_user_set(struct kv_client *client,
     command.n_add_roles = asked.n_add_roles;
     command.add_roles = (char **)asked.add_roles;
     fill_ways_in(&asked, &command);
+    fill_rotation(&asked, &rotation, &command);
     fill_limits(&asked, &command);
     return set_with_grants(
         &typed, KV__REQUEST__COMMAND_USER_SET, &command, &asked.grants, &command.grants);
@@ -291,6 +326,16 @@ int kv_user_delete(struct kv_client *client,
 
     command.name = text_of(name);
     return kv_typed_plain(&typed, KV__REQUEST__COMMAND_USER_DELETE, &command);
+}
+
+static const char *const *access_key_ids_of(struct kv_typed_memory *memory, const Kv__User *user)
+{
+    const char **ids = kv_typed_alloc(memory, user->n_access_keys, sizeof *ids);
+
+    for (size_t i = 0; ids && i < user->n_access_keys; i++) {
+        ids[i] = user->access_keys[i]->id;
+    }
+    return ids;
 }
 
 static const struct kv_user_info *
@@ -320,6 +365,9 @@ users_of(struct kv_typed_memory *memory, Kv__User *const *messages, size_t n)
             .work = limits->work,
             .work_per_s = limits->work_per_s,
             .redis_rules = user->redis_rules,
+            .n_passwords = user->n_passwords > 0 ? user->n_passwords : (size_t)user->has_password,
+            .n_access_keys = user->n_access_keys,
+            .access_key_ids = access_key_ids_of(memory, user),
         };
     }
     return users;

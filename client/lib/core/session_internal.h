@@ -199,8 +199,10 @@ struct kv_session_login {
     bool has_certificate;
     uint64_t serial; /* the last one drawn; orders secrets and logins */
     struct kv_credential password;
-    struct kv_credential new_password; /* of a change that may have been done */
-    size_t n_changes;                  /* such requests in progress */
+    struct kv_credential new_password; /* of a change that may have been done, or the program's */
+    size_t n_changes;                  /* requests with such a change in progress */
+    bool (*read_password)(void *arg, char *ret_password, size_t size);
+    void *read_password_arg;
     struct kv_credential token;
     uint64_t token_renew_ns;
     uint64_t token_expires_ns;

@@ -50,6 +50,10 @@ int kv_credentials_check_options(const struct kv_client_options *options,
                             options->user ? "a user without a password"
                                           : "a password without a user");
     }
+    if (options->read_password && !options->password) {
+        return kv_error_set(
+            ret_error, KV_INVALID, "read_password needs a user and the first password");
+    }
     if (options->user && (!options->user[0] || strlen(options->user) > KV_USER_NAME_BYTES_MAX)) {
         return kv_error_set(
             ret_error, KV_INVALID, "the name of a user has 1 to %u bytes", KV_USER_NAME_BYTES_MAX);
@@ -69,6 +73,8 @@ void kv_credentials_init(struct kv_session_login *login, const struct kv_client_
     if (options->user) {
         kv_format(login->user, sizeof login->user, "%s", options->user);
         remember(login, &login->password, kv_slice_str(options->password));
+        login->read_password = options->read_password;
+        login->read_password_arg = options->read_password_arg;
     }
 }
 
@@ -81,6 +87,8 @@ void kv_credentials_inherit(struct kv_session_login *login,
         return;
     }
     memcpy(login->user, outer->user, sizeof login->user);
+    login->read_password = outer->read_password;
+    login->read_password_arg = outer->read_password_arg;
     remember(login, &login->password, kv_slice_of(outer->password.bytes, outer->password.size));
     if (!is_same(&login->password, kv_slice_of(former->bytes, former->size))) {
         /* It is tried first: a program changes its password at one shard after the other. */
@@ -105,6 +113,34 @@ void kv_session_set_link(struct kv_session *session, struct kv_slice pass)
     session->login.is_link = true;
     session->login.has_certificate = false;
     remember(&session->login, &session->login.password, pass);
+}
+
+/* Asks the program for its password. True: it has another one, which is new_password now. After a
+ * refusal of that one the former password has its turn first, so that the tries end. */
+static bool read_password(struct kv_session_login *login)
+{
+    char text[KV_PASSWORD_BYTES_MAX + 1] = "";
+    struct kv_slice given = kv_slice_str(text);
+    bool is_new;
+
+    if (!login->read_password || login->n_changes > 0 || login->new_password.is_refused) {
+        return false;
+    }
+    if (login->read_password(login->read_password_arg, text, sizeof text)) {
+        given.size = strnlen(text, sizeof text);
+    }
+    is_new = given.size > 0 && given.size < sizeof text && !is_same(&login->password, given);
+    if (is_new && !is_same(&login->new_password, given)) {
+        remember(login, &login->new_password, given);
+    }
+    kv_crypto_cleanse(text, sizeof text);
+    return is_new;
+}
+
+/* Returns the secret to send in the place of the chosen one. */
+static struct kv_credential *update(struct kv_session_login *login, struct kv_credential *chosen)
+{
+    return chosen != &login->token && read_password(login) ? &login->new_password : chosen;
 }
 
 /* Returns the secret that the next login presents; NULL: there is none. */
@@ -226,7 +262,8 @@ bool kv_credentials_refused(struct kv_session *session,
     } else if (presented == login->new_password.serial) {
         login->new_password.is_refused = true;
     } else if (presented == login->password.serial &&
-               (login->new_password.size == 0 || login->new_password.is_refused)) {
+               (login->new_password.size > 0 ? login->new_password.is_refused
+                                             : !read_password(login))) {
         kv_error_set(&login->why,
                      KV_UNAUTHENTICATED,
                      "the login of user %s at %s was %s",
@@ -418,6 +455,7 @@ static int greet(struct kv_session *session, struct kv_endpoint *endpoint)
     if (!secret) {
         return kv_endpoint_send_hello(session, endpoint, NULL);
     }
+    secret = update(&session->login, secret);
     present(&session->login, secret, &message);
     note_sent(session, endpoint, secret);
     return kv_endpoint_send_hello(session, endpoint, &message);
@@ -460,6 +498,7 @@ static int log_in_again(struct kv_session *session, struct kv_endpoint *endpoint
     if (!secret || waits_for_another(session, secret)) {
         return 0;
     }
+    secret = update(&session->login, secret);
     note_sent(session, endpoint, secret);
     return send_login(session, endpoint, secret);
 }
@@ -473,7 +512,7 @@ static int renew_token(struct kv_session *session, struct kv_endpoint *endpoint)
         return 0;
     }
     login->token_renew_ns = UINT64_MAX;
-    return send_login(session, endpoint, &login->password);
+    return send_login(session, endpoint, update(login, &login->password));
 }
 
 void kv_credentials_greet(struct kv_session *session)

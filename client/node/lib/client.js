@@ -5,6 +5,7 @@ const { onAbort } = require('./abort');
 const { DataCommands } = require('./commands');
 const { checkCall } = require('./commands/base');
 const { Keeper } = require('./core/keeper');
+const { passwordOptions } = require('./core/login');
 const { Driver } = require('./driver');
 const { KvError, checkOptions, invalid } = require('./errors');
 const { rangeOf } = require('./keys');
@@ -26,7 +27,8 @@ class Client extends DataCommands {
     super();
     checkOptions(options, ['user', 'password', 'tls', 'name', 'deadlineMs', 'sessions']);
     const newSession = (...given) => new Driver(...given).session;
-    this.#cluster = new Cluster(newSession, endpoints, Driver.prepare(options));
+    const prepared = { ...Driver.prepare(options), ...passwordOptions(options.password) };
+    this.#cluster = new Cluster(newSession, endpoints, prepared);
     this.#keeper = new Keeper(this.#cluster.seed, this.#cluster);
     this.commands = {};
     for (const name of Object.keys(COMMANDS).filter((command) => !isStream(command))) {

@@ -31,7 +31,8 @@ export type Keys = Bytes | { prefix: Bytes } | { start: Bytes; end?: Bytes };
 
 export interface ClientOptions {
   user?: string;
-  password?: Bytes;
+  /** A function is called before each login by password, so the password can change. */
+  password?: Bytes | (() => Bytes);
   /** true trusts Node's authorities. A function is called for each connection. */
   tls?: boolean | ConnectionOptions | (() => ConnectionOptions);
   /** For the logs of the nodes. */

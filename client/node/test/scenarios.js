@@ -7,6 +7,7 @@ const path = require('node:path');
 const { test } = require('node:test');
 const { Follow } = require('../lib/core/follow');
 const LIMITS = require('../lib/core/limits');
+const { passwordOptions } = require('../lib/core/login');
 const { commandOf } = require('../lib/protocol');
 const { kv } = require('../lib/schema');
 const { Play, STEP_MS, WAIT_MS } = require('./play');
@@ -57,8 +58,10 @@ function submit(scene, message, { deadline, repeatable }) {
 
 // A step gets the scene or the server, its NAME=NUMBER options, and its other words.
 const PROGRAM = {
-  client(scene, { servers = 2, sessions, user, certificate }) {
-    const login = user ? { user: 'ci', password: 'old' } : {};
+  client(scene, { servers = 2, sessions, user, reads, certificate }) {
+    scene.password = 'old';
+    const password = reads ? () => scene.password : 'old';
+    const login = user ? { user: 'ci', ...passwordOptions(password) } : {};
     const options = { ...login, sessions: Boolean(sessions), hasCertificate: Boolean(certificate) };
     scene.play = new Play(ADDRESSES.slice(1, servers + 1), options, scene.chance);
   },
@@ -68,6 +71,7 @@ const PROGRAM = {
   renew: (scene) => submit(scene, { leaseKeepAlive: {} }, {}),
   snapshot: (scene, options) => submit(scene, { snapshotNow: {} }, options),
   passwd: (scene) => submit(scene, { userSet: { name: 'ci', password: 'new' } }, {}),
+  rotates: (scene) => (scene.password = 'new'),
   result(scene, _, code) {
     if (code === 'none') return assert.deepEqual(scene.results[0], []);
     assert.deepEqual(scene.results.shift(), [codeOf(code)]);

@@ -262,7 +262,7 @@ class BaseClient(Commands[S]):
         timeout: Duration = TIMEOUT_DEFAULT,
         tls: ssl.SSLContext | None = None,
         user: str | None = None,
-        password: Bytes | None = None,
+        password: Bytes | Callable[[], Bytes] | None = None,
         token: bytes | None = None,
         name: str = "python",
         exactly_once: bool = True,

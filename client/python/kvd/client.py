@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import copy
+import functools
+import logging
 import ssl
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Self, TypeVar, cast
 
 from . import kv_pb2 as pb
@@ -45,6 +47,21 @@ def _check_login(user: str | None, password: Bytes | None) -> None:
         raise ValueError(f"a password has 1 to {limits.PASSWORD_BYTES_MAX} bytes")
 
 
+def _read_again(user: str | None, read: Callable[[], Bytes]) -> bytes | None:
+    try:
+        password = to_bytes(read())
+        _check_login(user, password)
+    except Exception as error:
+        # The text of the exception may have the password.
+        logging.getLogger("kvd").warning(
+            "the function for the password of %s failed with %s; the former password stays",
+            user,
+            type(error).__name__,
+        )
+        return None
+    return password
+
+
 class Commands(DataCommands[S], TransactionCommands, StreamCommands[S], AdminCommands[S]):
     """All commands of a client."""
 
@@ -59,13 +76,17 @@ class BaseAsyncClient(Commands[S]):
         timeout: Duration = TIMEOUT_DEFAULT,
         tls: ssl.SSLContext | None = None,
         user: str | None = None,
-        password: Bytes | None = None,
+        password: Bytes | Callable[[], Bytes] | None = None,
         token: bytes | None = None,
         name: str = "python",
         exactly_once: bool = True,
         session_ttl: Duration | None = None,
         stay: bool = False,
     ) -> None:
+        read_password = None
+        if callable(password):
+            read_password = functools.partial(_read_again, user, password)
+            password = password()
         _check_login(user, password)
         if tls is not None and not isinstance(tls, ssl.SSLContext):
             raise TypeError("tls is an ssl.SSLContext, such as kvd.tls_context(...) makes")
@@ -79,6 +100,7 @@ class BaseAsyncClient(Commands[S]):
             session_ttl=to_ms(session_ttl),
             user=user or "",
             password=to_bytes(password or b""),
+            read_password=read_password,
             token=to_bytes(token or b""),
             # A context does not tell whether it has a certificate.
             has_certificate=tls is not None and not token,
@@ -188,6 +210,7 @@ class AsyncClient(BaseAsyncClient[bytes]):
     timeout: of each call, with all its retries.
     tls: a context, such as kvd.tls_context(...) makes.
     user, password: the login. Later connections use a token, which the client renews.
+        A function as `password` is called in the client's event loop before each login by password.
     token: the `token` of another client, instead of a password. It is not renewed.
     name: for the logs of the nodes.
     exactly_once: False saves the session; a write whose answer is lost raises OutcomeUnknown.

@@ -240,12 +240,14 @@ class Program:
             for kind, body in frames.Link("").frames(link.take_output()):
                 server.received.append(SENT[kind].FromString(body))
 
-    def client(self, servers=2, sessions=0, user=0, certificate=0):
+    def client(self, servers=2, sessions=0, user=0, reads=0, certificate=0):
+        self.password = b"old"
         options = Options(
             list(ADDRESSES.values())[:servers],
             exactly_once=bool(sessions),
             user="ci" if user else "",
             password=b"old" if user else b"",
+            read_password=(lambda: self.password) if reads else None,
             has_certificate=bool(certificate),
         )
         self.session = Session(options, self.seed)
@@ -282,6 +284,9 @@ class Program:
 
     def passwd(self):
         self._request(pb.Request(user_set=pb.UserSet(name="ci", password=b"new")))
+
+    def rotates(self):
+        self.password = b"new"
 
     def result(self, code):
         if code == "none":

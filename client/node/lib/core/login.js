@@ -23,12 +23,13 @@ class Login {
   #hasCertificate;
   #serial = 0; // orders secrets and accepted logins
   #password = null;
-  #newPassword = null; // of a change that may have been done
+  #newPassword = null; // of a change that may have been done, or the program's
+  #readPassword;
   #token = null;
   #changes = new Set(); // requests that change the password, and were sent
   #refusals = 0;
 
-  constructor(session, { user, password, hasCertificate }) {
+  constructor(session, { user, password, readPassword, hasCertificate }) {
     this.session = session;
     this.#hasCertificate = hasCertificate;
     if (user === undefined && password === undefined) return;
@@ -36,11 +37,24 @@ class Login {
       throw invalid('a login needs both a user and a password');
     }
     this.#user = user;
+    this.#readPassword = readPassword;
     this.#password = this.#secret(toBytes(password, 'password'));
   }
 
   #secret(bytes) {
     return { bytes: Buffer.from(bytes), serial: ++this.#serial };
+  }
+
+  /**
+   * Asks the program for its password, and returns it if it is new. After a refusal of that one the
+   * former password has its turn first, so that the tries end.
+   */
+  #readNewPassword() {
+    if (this.#changes.size > 0 || this.#newPassword?.isRefused) return null;
+    const given = this.#readPassword?.();
+    if (!given || this.#password.bytes.equals(given)) return null;
+    if (!this.#newPassword?.bytes.equals(given)) this.#newPassword = this.#secret(given);
+    return this.#newPassword;
   }
 
   /** Returns the secret of the next login, or null. */
@@ -73,11 +87,12 @@ class Login {
   // Sending
 
   /** Returns the Login message, or null while another connection's password may bring a token. */
-  #present(endpoint, secret) {
+  #present(endpoint, chosen) {
     const { session } = this;
-    const isSlow = secret !== this.#token;
+    const isSlow = chosen !== this.#token;
     const isHashing = (e) => e.login.isSlow && !session.isDue(e.overtakeMs);
     if (isSlow && session.router.endpoints.some(isHashing)) return null;
+    const secret = (isSlow && this.#readNewPassword()) || chosen;
     Object.assign(endpoint.login, { presented: secret, isSlow });
     endpoint.sinceMs = session.now;
     session.wakeAt(endpoint.overtakeMs);
@@ -112,7 +127,8 @@ class Login {
     if (!endpoint.login.isNeeded) {
       if (!this.#token || session.now < this.#token.renewMs || this.#changes.size > 0) return;
       this.#token.renewMs = Infinity;
-      this.#ask(endpoint, { user: this.#user, password: this.#password.bytes });
+      const { bytes } = this.#readNewPassword() ?? this.#password;
+      this.#ask(endpoint, { user: this.#user, password: bytes });
     } else if (!this.#user) {
       // A certificate logs in by the handshake, so it needs a new connection.
       if ([...endpoint.sent].every((r) => r.isPatient)) endpoint.reconnect('its login has ended');
@@ -157,7 +173,7 @@ class Login {
       presented.isRefused = true;
     } else if (
       presented === this.#password &&
-      (!this.#newPassword || this.#newPassword.isRefused)
+      (this.#newPassword ? this.#newPassword.isRefused : !this.#readNewPassword())
     ) {
       const message = `the login of user ${this.#user} at ${endpoint.address} was ${reason}`;
       this.why = { code: 'UNAUTHENTICATED', message };
@@ -232,4 +248,25 @@ class Login {
   }
 }
 
-module.exports = { Login };
+/** Returns the options of a Login for the option `password`, which may be a function. */
+function passwordOptions(password) {
+  if (typeof password !== 'function') return { password };
+  const read = () => {
+    const given = password();
+    if (!given?.length) throw invalid('the function password must return a string or a Buffer');
+    return toBytes(given, 'password');
+  };
+  const readPassword = () => {
+    try {
+      return read();
+    } catch (error) {
+      // The message of the error may have the password.
+      const cause = error?.code ?? error?.name;
+      process.emitWarning(`the function password failed with ${cause}; the former password stays`);
+      return null;
+    }
+  };
+  return { password: read(), readPassword };
+}
+
+module.exports = { Login, passwordOptions };

@@ -182,6 +182,10 @@ class UserCommands:
         *,
         password: Bytes | None = None,
         no_password: bool = False,
+        add_password: Bytes | None = None,
+        remove_password: Bytes | None = None,
+        add_access_key: tuple[str, str] | None = None,
+        remove_access_key: str | None = None,
         enabled: bool | None = None,
         by_certificate: bool | None = None,
         add_roles: str | Iterable[str] = (),
@@ -201,7 +205,11 @@ class UserCommands:
         if_absent: bool = False,
         if_present: bool = False,
     ) -> Op[None]:
-        """Creates or changes a user. What is not named stays. kvd.right(...) makes grants."""
+        """Creates or changes a user. What is not named stays. kvd.right(...) makes grants.
+
+        A user has at most two passwords, and two stored access keys. `password` replaces all
+        passwords. `add_access_key` is an id and its secret, and `remove_access_key` an id.
+        """
         at_most_one(password=password, no_password=no_password)
         grants = _change(grant, revoke, clear_grants)
         change = pb.UserSet(
@@ -225,6 +233,15 @@ class UserCommands:
             redis_rules=redis_rules,
             logout=logout,
         )
+        if add_password is not None:
+            change.add_passwords.add(plain=to_bytes(add_password))
+        if remove_password is not None:
+            change.remove_passwords.add(plain=to_bytes(remove_password))
+        if add_access_key is not None:
+            key_id, secret = add_access_key
+            change.add_access_keys.add(id=key_id, secret=secret)
+        if remove_access_key is not None:
+            change.remove_access_keys.append(remove_access_key)
         return done(pb.Request(user_set=change))
 
     @command

@@ -40,8 +40,10 @@ class Credentials:
         self.has_certificate = options.has_certificate
         self.serial = 0  # the last one drawn; orders secrets and logins
         self.password = self._secret(options.password) if options.user else None
-        self.new_password: Secret | None = None  # of a change that may have been done
-        self.changes = 0  # such requests in progress
+        # Of a change that may have been done, or the program's.
+        self.new_password: Secret | None = None
+        self.changes = 0  # requests with such a change in progress
+        self.read_password = options.read_password
         self.token = self._secret(options.token) if options.token else None
         self.token_renew_at = NEVER
         self.token_expires_at = NEVER
@@ -52,6 +54,21 @@ class Credentials:
     def _secret(self, value: bytes) -> Secret:
         self.serial += 1
         return Secret(self.serial, value)
+
+    def _read_password(self) -> Secret | None:
+        """Asks the program for its password. Returns it if it is new.
+
+        After a refusal of that one the former password has its turn first, so that the tries end.
+        """
+        new = self.new_password
+        if not self.read_password or not self.password or self.changes or (new and new.is_refused):
+            return None
+        given = self.read_password()
+        if not given or given == self.password.value:
+            return None
+        if not new or new.value != given:
+            self.new_password = self._secret(given)
+        return self.new_password
 
     def _choose(self, link: Link | None = None) -> Secret | None:
         if self.session.now >= self.token_expires_at:
@@ -112,7 +129,9 @@ class Credentials:
             self.token = None
         elif new and new.serial == presented:
             new.is_refused = True
-        elif _is(self.password, presented) and (not new or new.is_refused):
+        elif _is(self.password, presented) and (
+            new.is_refused if new else not self._read_password()
+        ):
             self.why = f"the login of user {self.user} at {link.address} was {reason}"
             self._bar()
             return False
@@ -196,6 +215,8 @@ class Credentials:
         return pb.Login(user=self.user, password=secret.value)
 
     def _present(self, link: Link, secret: Secret) -> pb.Login:
+        if secret is not self.token:
+            secret = self._read_password() or secret
         link.login.presented, link.login.is_slow = secret.serial, secret is not self.token
         link.since = self.session.now
         self.session.wake(link.overtake_at)
@@ -234,7 +255,7 @@ class Credentials:
             is_old = self.token and session.now >= self.token_renew_at
             if is_old and self.password and not self.changes:
                 self.token_renew_at = NEVER
-                self._send_login(link, self._message(self.password))
+                self._send_login(link, self._message(self._read_password() or self.password))
         elif not self.user:
             # A certificate logs in with the handshake alone, so it takes a new connection.
             if all(call.waits or call.endless for call in link.sent):

@@ -37,6 +37,7 @@ class Options:
     session_ttl: int = 0
     user: str = ""
     password: bytes = field(default=b"", repr=False)
+    read_password: Callable[[], bytes | None] | None = None  # None from it: the password stays
     token: bytes = field(default=b"", repr=False)
     has_certificate: bool = False
 

@@ -31,6 +31,7 @@ struct scene {
     char place[LINE_BYTES];                   /* file, line and text, for failures */
     char *words[WORDS_MAX];
     unsigned n_words;
+    bool has_rotated; /* the program has the new password */
 };
 
 /* ---------------------------------------------------------------- words */
@@ -526,6 +527,13 @@ static void change_password(struct scene *scene)
     submit_command(scene, request_for(&set));
 }
 
+static bool read_password(void *arg, char *ret_password, size_t size)
+{
+    const struct scene *scene = arg;
+
+    return snprintf(ret_password, size, "%s", scene->has_rotated ? "new" : "old") > 0;
+}
+
 static void open_client(struct scene *scene)
 {
     const struct kv_tls_options tls = {.cert = "ci.crt"};
@@ -533,6 +541,7 @@ static void open_client(struct scene *scene)
     const bool has_user = option(scene, "user", 0) != 0;
 
     play_close(scene->play);
+    scene->has_rotated = false;
     scene->play = play_open_with((struct kv_client_options){
         .endpoints = servers == 1   ? "a"
                      : servers == 2 ? "a,b"
@@ -542,6 +551,8 @@ static void open_client(struct scene *scene)
         .tls = option(scene, "certificate", 0) != 0 ? &tls : NULL,
         .user = has_user ? "ci" : NULL,
         .password = has_user ? "old" : NULL,
+        .read_password = option(scene, "reads", 0) != 0 ? read_password : NULL,
+        .read_password_arg = scene,
     });
 }
 
@@ -566,6 +577,8 @@ static void act(struct scene *scene)
         submit_command(scene, request_for(&renewal));
     } else if (strcmp(verb, "passwd") == 0) {
         change_password(scene);
+    } else if (strcmp(verb, "rotates") == 0) {
+        scene->has_rotated = true;
     } else if (strcmp(verb, "result") == 0) {
         result(scene);
     } else if (strcmp(verb, "client") == 0) {
