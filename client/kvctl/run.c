@@ -136,7 +136,7 @@ int kvctl_main(int argc, const char *const *argv, FILE *out, FILE *err)
         return code;
     }
     code = run_command(&kvctl);
-    kvctl_password_forget(&login.password);
+    kvctl_login_forget(&login);
     kvctl_args_free(&kvctl.args);
     if ((fflush(out) != 0 || ferror(out)) && code == KVCTL_OK) {
         if (has_reader(out)) {

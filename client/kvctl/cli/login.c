@@ -1,5 +1,6 @@
 /* The options of the connection and their variables, for every client that kvctl opens. */
 #include "client/kvctl/cli/login.h"
+#include "common/format.h"
 #include "common/text/spelling.h"
 
 #include <stdlib.h>
@@ -117,6 +118,7 @@ static int choose_user(struct kvctl *kvctl)
     struct kvctl_login *login = kvctl->login;
     const char *usual = variable_of(KVCTL_USER);
     const char *path = value_of(kvctl, KVCTL_PASSWORD_FILE);
+    int code;
 
     login->user = value_of(kvctl, KVCTL_USER);
     if (!login->user && kvctl->args.set[KVCTL_PASSWORD_FILE]) {
@@ -139,7 +141,10 @@ static int choose_user(struct kvctl *kvctl)
     if (login->asks_nothing && !is_regular_file(path)) {
         return kvctl_usage(kvctl, "the password of %.100s is not in a file", login->user);
     }
-    return kvctl_password_read(kvctl, login->user, path, &login->password);
+    login->password_path = is_regular_file(path) ? path : NULL;
+    code = kvctl_password_read(kvctl, login->user, path, &login->password);
+    login->first_password = login->password;
+    return code;
 }
 
 int kvctl_login_prepare(struct kvctl *kvctl)
@@ -151,9 +156,32 @@ int kvctl_login_prepare(struct kvctl *kvctl)
     return code || kvctl->login->local_dir ? code : choose_user(kvctl);
 }
 
+void kvctl_login_forget(struct kvctl_login *login)
+{
+    kvctl_password_forget(&login->password);
+    kvctl_password_forget(&login->first_password);
+}
+
+/* On a client's thread. An unchanged file says nothing: after `user passwd` it is outdated. */
+static bool read_password(void *arg, char *ret_password, size_t size)
+{
+    struct kvctl_login *login = arg;
+    struct kvctl_password now;
+
+    if (!kvctl_password_read_again(login->password_path, &now)) {
+        return false;
+    }
+    if (strcmp(now.text, login->first_password.text) != 0) {
+        login->has_file_changed = true;
+    }
+    kv_format(ret_password, size, "%s", now.text);
+    kvctl_password_forget(&now);
+    return login->has_file_changed;
+}
+
 struct kv_client_options kvctl_client_options(const struct kvctl *kvctl, const char *endpoints)
 {
-    const struct kvctl_login *login = kvctl->login;
+    struct kvctl_login *login = kvctl->login;
 
     return (struct kv_client_options){
         .endpoints = login->local_dir ? NULL : endpoints,
@@ -164,6 +192,8 @@ struct kv_client_options kvctl_client_options(const struct kvctl *kvctl, const c
         .tls = login->has_tls ? &login->tls : NULL,
         .user = login->user,
         .password = login->user ? login->password.text : NULL,
+        .read_password = login->password_path ? read_password : NULL,
+        .read_password_arg = login,
         .local_dir = login->local_dir,
         .shard = login->shard,
     };

@@ -8,6 +8,8 @@
 #include "client/kvctl/cli/database/database.h"
 #include "common/limits.h"
 
+#include <stdatomic.h>
+
 /* --- password.c --- */
 /* 1 to KV_PASSWORD_BYTES_MAX bytes, without a zero byte or a line break. */
 struct kvctl_password {
@@ -25,6 +27,8 @@ int kvctl_password_read(struct kvctl *kvctl,
                         const char *user,
                         const char *path,
                         struct kvctl_password *ret_password);
+/* Reads a regular file again, and prints nothing. Any thread. False: it has no password now. */
+bool kvctl_password_read_again(const char *path, struct kvctl_password *ret_password);
 /* Reads the password of the server that an import reads, in the same way. */
 int kvctl_password_read_source(struct kvctl *kvctl,
                                const char *user,
@@ -53,6 +57,9 @@ struct kvctl_login {
     struct kv_tls_options tls;
     const char *user; /* NULL: no login by password */
     struct kvctl_password password;
+    const char *password_path;            /* a regular file, which clients read again; else NULL */
+    struct kvctl_password first_password; /* that the file had */
+    atomic_bool has_file_changed;
     bool has_new_password; /* a client that is open has the former one */
     bool asks_nothing;     /* a password comes from a regular file, or not at all */
     const char *local_dir; /* NULL: the endpoints count */
@@ -61,6 +68,8 @@ struct kvctl_login {
 };
 /* Fills kvctl->login and kvctl->endpoints, and reads the password. An option beats its variable. */
 int kvctl_login_prepare(struct kvctl *kvctl);
+/* Overwrites the passwords, after the last client is closed. */
+void kvctl_login_forget(struct kvctl_login *login);
 /* Returns the options that every client of kvctl begins with: it stays at its node, does not wait
  * for nodes that are away, and has no session. Borrows. */
 struct kv_client_options kvctl_client_options(const struct kvctl *kvctl, const char *endpoints);

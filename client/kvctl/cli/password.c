@@ -277,6 +277,24 @@ int kvctl_password_read_old(struct kvctl *kvctl,
                          ret_password);
 }
 
+bool kvctl_password_read_again(const char *path, struct kvctl_password *ret_password)
+{
+    /* A pipe may have taken the file's place, and the client's thread must not wait. */
+    const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+    char bytes[KV_PASSWORD_FILE_BYTES_MAX + 1];
+    const ssize_t size = fd >= 0 ? pread(fd, bytes, sizeof bytes, 0) : -1;
+    struct kv_error error;
+    const bool is_read =
+        size > 0 &&
+        kvctl_password_parse(kv_bytes_of(bytes, (size_t)size), path, ret_password, &error) == 0;
+
+    if (fd >= 0) {
+        close(fd);
+    }
+    kv_crypto_cleanse(bytes, sizeof bytes);
+    return is_read;
+}
+
 int kvctl_password_read_source(struct kvctl *kvctl,
                                const char *user,
                                const char *path,

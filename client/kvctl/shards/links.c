@@ -92,6 +92,7 @@ static struct kv_client_options options_of(const struct kvctl_shards *shards, ui
     options.impatient = !shards->kvctl->args.command->stays;
     if (link->is_anonymous) {
         options.user = options.password = NULL;
+        options.read_password = NULL;
     }
     return options;
 }

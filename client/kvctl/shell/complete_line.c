@@ -286,7 +286,7 @@ static void add_keys(struct completion *completion)
         walk_keys(&walk);
         kv_client_close(walk.client);
     }
-    kvctl_password_forget(&login.password);
+    kvctl_login_forget(&login);
     fclose(kvctl.err);
 }
 
