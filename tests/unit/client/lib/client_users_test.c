@@ -74,6 +74,50 @@ static void test_a_user_is_sent_with_what_it_names(void **state)
     assert_string_equal(asked->user_delete->name, "ci");
 }
 
+static void test_a_rotation_is_sent_only_if_named(void **state)
+{
+    const struct kv_user_change change = {.add_password = "new",
+                                          .remove_password = "old",
+                                          .add_access_key_id = "NEW",
+                                          .add_access_key_secret = "secret",
+                                          .remove_access_key_id = "OLD"};
+    const Kv__UserSet *sent;
+
+    (void)state;
+    assert_int_equal(kv_user_set(NULL, "ci", &change, &error), 0);
+    sent = asked->user_set;
+    assert_proto(sent->add_passwords[0]->plain, "new");
+    assert_proto(sent->remove_passwords[0]->plain, "old");
+    assert_string_equal(sent->add_access_keys[0]->id, "NEW");
+    assert_string_equal(sent->add_access_keys[0]->secret, "secret");
+    assert_string_equal(sent->remove_access_keys[0], "OLD");
+    assert_int_equal(kv_user_set(NULL, "ci", NULL, &error), 0);
+    sent = asked->user_set;
+    assert_int_equal(sent->n_add_passwords + sent->n_remove_passwords, 0);
+    assert_int_equal(sent->n_add_access_keys + sent->n_remove_access_keys, 0);
+}
+
+static void test_a_list_has_the_ids_of_access_keys(void **state)
+{
+    Kv__UserListResult result = KV__USER_LIST_RESULT__INIT;
+    Kv__AccessKey key = KV__ACCESS_KEY__INIT;
+    Kv__User user = KV__USER__INIT;
+    struct kv_user_list list;
+    Kv__Reply reply;
+
+    (void)state;
+    key.id = (char *)"ID";
+    user.has_password = true;
+    user.n_access_keys = result.n_users = 1;
+    user.access_keys = (Kv__AccessKey *[]){&key};
+    result.users = (Kv__User *[]){&user};
+    answer(&reply, KV__REPLY__RESULT_USER_LIST, &result);
+    assert_int_equal(kv_user_list(NULL, NULL, &list, &error), 0);
+    assert_true(list.users[0].n_passwords == 1 && list.users[0].n_access_keys == 1);
+    assert_string_equal(list.users[0].access_key_ids[0], "ID");
+    kv_user_list_free(&list);
+}
+
 /* A user with the role "app", and that role; both have one grant. */
 struct people {
     Kv__KeyRange range;
@@ -296,6 +340,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_a_role_is_sent_with_what_it_names),
         TEST(test_a_user_is_sent_with_what_it_names),
+        TEST(test_a_rotation_is_sent_only_if_named),
+        TEST(test_a_list_has_the_ids_of_access_keys),
         TEST(test_lists_of_users_and_roles),
         TEST(test_who_am_i),
         TEST(test_quotas),
