@@ -348,6 +348,7 @@ static int on_item(struct kv_session *session,
         kv_session_ask_cluster(session, endpoint);
         kv_session_note_item(session, item);
         request->had_items = true;
+        request->refused_serial = 0;
         kv_stream_begun(session, now_ns, request);
         request->item_fn(request->arg, item);
         /* It may have been cancelled. */

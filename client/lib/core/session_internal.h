@@ -54,7 +54,7 @@ struct kv_request {
     size_t new_password_size; /* of that password, which follows the body */
     uint64_t login_serial;    /* of the connection at the last send */
     /* kv_session_login.serial at its first UNAUTHENTICATED; 0: it had none. A try without an answer
-     * clears it, because that try may have changed the password. */
+     * clears it, because that try may have changed the password. So does an item of a stream. */
     uint64_t refused_serial;
     uint64_t credit_owed;
     uint64_t session_id;

@@ -319,6 +319,7 @@ class Endpoint {
       lineage.ask(this.session, this);
       lineage.noteAnswer(this.session, item);
       request.hadItems = true;
+      request.refusedSerial = 0;
       if (request.isEndless && this.sent.delete(request)) request.set = this.streams.add(request);
       request.onItem(item, size);
     }

@@ -37,7 +37,7 @@ class Request {
   sessionId = 0n;
   sequence = 0; // 0: no stamp
   loginSerial = 0; // of the connection at the last try
-  refusedSerial = 0; // of the login at its first UNAUTHENTICATED; a lost try clears it
+  refusedSerial = 0; // of the login at its first UNAUTHENTICATED; a lost try or an item clears it
 
   constructor(message, { repeatable, internal, onItem, onEnd }) {
     this.body = encode('Request', message);

@@ -77,7 +77,8 @@ class Call:
     session_id = 0
     sequence = 0  # 0: no stamp
     login_serial = 0  # of the connection at the last send
-    refused_serial = 0  # Credentials.serial at its first UNAUTHENTICATED; a lost try clears it
+    # Credentials.serial at its first UNAUTHENTICATED; a lost try or an item clears it.
+    refused_serial = 0
     new_password = b""  # that it gives to the client's own user
     is_changing = False  # it was sent with such a password
 

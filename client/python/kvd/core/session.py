@@ -506,7 +506,7 @@ class Session:
             lineage.note_answer(self, item)
             if not call.had_items:
                 # A quiet stream must not make its node look slow.
-                call.had_items = True
+                call.had_items, call.refused_serial = True, 0
                 call.move(link.streams)
                 self.wake(self.now + limits.IDLE_MS)
             call.on_item(item)
