@@ -206,7 +206,7 @@ foreach(file ${pytest_files})
         kv_add_pytest(fault ${file} 3000 ${early})
     elseif(file MATCHES "/test_(chart|dynamodb_opentofu)")
         kv_add_pytest(clients ${file} 1200 ${early})
-    elseif(file MATCHES "/test_(console_page|package_routers|router_(scenarios|outages)|dynamodb_.*(clients|dynalite))")
+    elseif(file MATCHES "/test_(console_page|rotation_clients|package_routers|router_(scenarios|outages)|dynamodb_.*(clients|dynalite))")
         kv_add_pytest(clients ${file} 600 ${early})
     elseif(file MATCHES "/test_(released|lifecycle)")
         # It builds the releases, once.

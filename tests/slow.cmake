@@ -22,7 +22,7 @@ set_property(TEST
     integration/redis_large integration/redis_long_strings integration/redis_newest integration/redis_one_address
     integration/redis_routing integration/redis_script_sizes integration/redis_drain integration/redis_staged integration/redis_semantics integration/redis_topology
     integration/redis_types integration/redis_users integration/rejoin integration/released integration/repair_from_set
-    integration/running_clients integration/second_region integration/shard_backups integration/shard_commands
+    integration/running_clients integration/second_password integration/second_region integration/shard_backups integration/shard_commands
     integration/shard_links integration/shard_pubsub integration/short_history integration/silent_leader
     integration/snapshots integration/stored integration/timers integration/tls integration/user_work
     integration/vectors integration/work memory/counted

@@ -103,6 +103,20 @@ static void play(struct kv_client *client, const char *role, struct kv_bytes key
     }
 }
 
+static bool read_password(void *path, char *ret_password, size_t size)
+{
+    FILE *file = fopen(path, "r");
+    const bool is_read = file != NULL && fgets(ret_password, (int)size, file) != NULL;
+
+    if (file != NULL) {
+        (void)fclose(file);
+    }
+    if (is_read) {
+        ret_password[strcspn(ret_password, "\n")] = '\0';
+    }
+    return is_read;
+}
+
 int main(int argc, char **argv)
 {
     struct kv_tls_options tls = {.ca = getenv("KVCTL_CA")};
@@ -110,7 +124,15 @@ int main(int argc, char **argv)
                                         .tls = tls.ca != NULL ? &tls : NULL};
     struct kv_client *client;
     struct kv_error error = {.message = "usage: library count|watch|hold KEY"};
+    char *path = getenv("KVCTL_PASSWORD_FILE");
+    char password[128];
 
+    if (path != NULL && read_password(path, password, sizeof password)) {
+        options.user = getenv("KVCTL_USER");
+        options.password = password;
+        options.read_password = read_password;
+        options.read_password_arg = path;
+    }
     if (argc != 3 || kv_client_open(&options, &client, &error) < 0) {
         fprintf(stderr, "%s\n", error.message);
         return 1;

@@ -9,8 +9,12 @@ const PACE_MS = 250;
 const [folder, role, key] = process.argv.slice(2);
 const { Client } = require(folder);
 
-const { KVCTL_ENDPOINTS: endpoints, KVCTL_CA: ca } = process.env;
-const client = new Client(endpoints, ca ? { tls: { ca: fs.readFileSync(ca) } } : {});
+const { KVCTL_ENDPOINTS: endpoints, KVCTL_CA: ca, KVCTL_USER: user } = process.env;
+const password = () => fs.readFileSync(process.env.KVCTL_PASSWORD_FILE, 'utf8').trim();
+const client = new Client(endpoints, {
+  ...(ca && { tls: { ca: fs.readFileSync(ca) } }),
+  ...(user && { user, password }),
+});
 const note = (...words) => fs.writeSync(1, `${words.join(' ')}\n`);
 
 async function count() {

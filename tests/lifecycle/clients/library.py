@@ -58,9 +58,15 @@ def renew(client, key):
         time.sleep(2 * PACE_S)
 
 
+def read_password():
+    return pathlib.Path(os.environ["KVCTL_PASSWORD_FILE"]).read_text().strip()
+
+
 def main(role, key):
     ca = os.environ.get("KVCTL_CA")
-    client = kvd.TextClient(os.environ["KVCTL_ENDPOINTS"], tls=ca and kvd.tls_context(ca=ca))
+    user = os.environ.get("KVCTL_USER")
+    client = kvd.TextClient(os.environ["KVCTL_ENDPOINTS"], tls=ca and kvd.tls_context(ca=ca),
+                            user=user, password=user and read_password)
     while True:
         try:
             {"count": count, "watch": watch, "hold": hold, "renew": renew}[role](client, key)

@@ -21,18 +21,11 @@ def redis_addresses(nodes):
     return ",".join(f"{HOST}:{node.ports['redis']}" for node in nodes)
 
 
-class Go:
+class GoPath:
+    """Builds programs into the folder, with Debian's libraries."""
+
     def __init__(self, folder):
         self.folder = folder
-        self.copy(EXAMPLES / "go", "demo")
-        player = self.copy(ROOT / "tests/integration/clients/go", "player")
-        # Debian 12's package protoc-gen-go conflicts with that of etcd's sources.
-        self.install("google.golang.org/protobuf/cmd/protoc-gen-go")
-        subprocess.run(["protoc", f"--plugin={folder}/protoc-gen-go",
-                        f"--proto_path=kvd={ROOT}/proto", "--go_out=.", "kvd/kv.proto"],
-                       cwd=player, check=True)
-        self.install("demo", "player")
-        self.demo, self.player = [folder / "demo"], [folder / "player"]
 
     def copy(self, source, name):
         target = shutil.copytree(source, self.folder / "src" / name)
@@ -48,6 +41,20 @@ class Go:
         subprocess.run(["go", "install", "-ldflags=-s -w", *packages], check=True,
                        env={**os.environ, "GO111MODULE": "off", "GOBIN": str(self.folder),
                             "GOPATH": f"{self.folder}:{DEBIAN_GOPATH}"})
+
+
+class Go(GoPath):
+    def __init__(self, folder):
+        super().__init__(folder)
+        self.copy(EXAMPLES / "go", "demo")
+        player = self.copy(ROOT / "tests/integration/clients/go", "player")
+        # Debian 12's package protoc-gen-go conflicts with that of etcd's sources.
+        self.install("google.golang.org/protobuf/cmd/protoc-gen-go")
+        subprocess.run(["protoc", f"--plugin={folder}/protoc-gen-go",
+                        f"--proto_path=kvd={ROOT}/proto", "--go_out=.", "kvd/kv.proto"],
+                       cwd=player, check=True)
+        self.install("demo", "player")
+        self.demo, self.player = [folder / "demo"], [folder / "player"]
 
     def addresses(self, nodes):
         return ",".join(node.endpoint() for node in nodes)
