@@ -10,6 +10,7 @@ import chance
 import node_package
 import released
 import released_build
+import rotate_all
 import sharded
 import steps
 import total_loss
@@ -48,7 +49,7 @@ def test_clients_outlive_each_step(release, seed, package, tmp_path, tmp_path_fa
         if seed:
             life.chance.shuffle(later)
         life.begin(release, package)
-        take(life, [steps.upgrade, *later])
+        take(life, [steps.upgrade, rotate_all.rotate_credentials, *later])
     for host in life.hosts:
         shutil.rmtree(host.directory)
 
