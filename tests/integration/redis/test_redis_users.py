@@ -287,7 +287,10 @@ def test_a_password_is_changed_in_one_command(node, root, user):
     assert say(client, "GET a") == b"$-1\r\n"
     assert say(root, f"ACL SETUSER {client.name} #{new} <{old}") == OK
     assert say(root, "ACL WHOAMI") == b"$4\r\nroot\r\n"
-    assert say(client, "GET a") == NOAUTH and client.read() == b""
+    with client:
+        assert say(client, "GET a") == NOAUTH and client.read() == b""
+    wait_until(lambda: f"user={client.name} ".encode() not in say(root, "CLIENT LIST"),
+               "the connection is gone")
     other = Resp(address(node))
     assert say(other, f"HELLO 3 AUTH {client.name} new SETNAME me").startswith(b"%7")
     assert f"user={client.name} redir=-1 resp=3".encode() in say(root, "CLIENT LIST")
