@@ -27,8 +27,9 @@ struct kv_login_attempt {
     bool may_be_stale; /* the directory may lack acknowledged changes */
     uint64_t identity; /* that the credentials claim; 0: no user can have them */
     int64_t token_expires_ms;
-    struct kv_user_state *state;       /* held; may be NULL */
-    struct kv_new_passwords passwords; /* a login uses only `stored` */
+    struct kv_user_state *state;        /* held; may be NULL */
+    struct kv_secrets stored;           /* of that user */
+    struct kv_new_passwords *passwords; /* owned; NULL for a login */
     int status;
     struct kv_crypto_job job;
     bool is_hashing;
@@ -42,6 +43,10 @@ static void free_attempt(struct kv_login_attempt *attempt)
         kv_logins_leave(attempt->logins, attempt->queue, attempt->place);
     }
     kv_user_state_release(attempt->state);
+    if (attempt->passwords) {
+        kv_crypto_cleanse(attempt->passwords, sizeof *attempt->passwords);
+        free(attempt->passwords);
+    }
     kv_crypto_cleanse(attempt, sizeof *attempt);
     free(attempt);
 }
@@ -125,7 +130,7 @@ static void finish(struct kv_login_attempt *attempt)
     record(attempt, outcome.status);
     conn->login.attempt = NULL;
     if (outcome.status == 0 && attempt->queue == KV_QUEUE_NEW_PASSWORDS) {
-        outcome.passwords = &attempt->passwords;
+        outcome.passwords = attempt->passwords;
     } else if (outcome.status == 0 && attempt->way != KV_LOGIN_BY_ACCESS_KEY) {
         conn->login = (struct kv_conn_login){.way = attempt->way, .identity = attempt->identity};
         give_token(attempt, token, &outcome);
@@ -195,18 +200,18 @@ static void conclude(struct kv_login_attempt *attempt, int status)
 /* found: the place of the attempt's password, or an error. */
 static int take_password(struct kv_login_attempt *attempt, int found)
 {
-    attempt->identity = found < 0 ? 0 : attempt->passwords.stored.passwords[found].identity;
+    attempt->identity = found < 0 ? 0 : attempt->stored.passwords[found].identity;
     return found < 0 ? found : 0;
 }
 
 static int hash_new_passwords(struct kv_login_attempt *attempt)
 {
-    struct kv_secrets known = attempt->passwords.stored;
+    struct kv_secrets known = attempt->stored;
     struct kv_user_state *state = attempt->state;
     int found = 0;
 
-    for (size_t i = 0; i < attempt->passwords.n; i++) {
-        struct kv_new_password *one = &attempt->passwords.all[i];
+    for (size_t i = 0; i < attempt->passwords->n; i++) {
+        struct kv_new_password *one = &attempt->passwords->all[i];
 
         found = one->verifier[0]
                     ? KV_UNAUTHENTICATED
@@ -229,18 +234,18 @@ static int hash_new_passwords(struct kv_login_attempt *attempt)
 static void run_hash(struct kv_crypto_job *job)
 {
     struct kv_login_attempt *attempt = job->arg;
+    char unused[KV_VERIFIER_BYTES_MAX + 1];
 
     if (attempt->queue == KV_QUEUE_NEW_PASSWORDS) {
         attempt->status = hash_new_passwords(attempt);
         return;
     }
     /* The connections of a pool log in together: the first one pays for all. */
-    attempt->status = take_password(attempt,
-                                    kv_logins_verify(attempt->logins,
-                                                     attempt->state,
-                                                     &attempt->passwords.stored,
-                                                     attempt->secret,
-                                                     attempt->passwords.all[0].verifier));
+    attempt->status = take_password(
+        attempt,
+        kv_logins_verify(
+            attempt->logins, attempt->state, &attempt->stored, attempt->secret, unused));
+    kv_crypto_cleanse(unused, sizeof unused);
 }
 
 static void on_hashed(struct kv_crypto_job *job)
@@ -288,7 +293,7 @@ static int submit_hash(struct kv_login_attempt *attempt)
 static void take_secrets(struct kv_login_attempt *attempt, const struct kv_directory_user *user)
 {
     attempt->state = kv_user_state_hold(user->state);
-    attempt->passwords.stored = user->secrets;
+    attempt->stored = user->secrets;
 }
 
 /* An unknown or disabled user costs the same hash, so the time does not show the names. */
@@ -301,8 +306,7 @@ static void check_password(struct kv_login_attempt *attempt, const struct kv_dir
     if (user && user->enabled) {
         take_secrets(attempt, user);
     }
-    found = kv_logins_recall(
-        attempt->logins, attempt->state, &attempt->passwords.stored, attempt->secret);
+    found = kv_logins_recall(attempt->logins, attempt->state, &attempt->stored, attempt->secret);
     if (take_password(attempt, found) == 0) {
         conclude(attempt, 0);
     } else if (submit_hash(attempt) != 0) {
@@ -318,7 +322,8 @@ static void begin_hashes(struct kv_login_attempt *attempt, const struct kv_direc
     if (user) {
         take_secrets(attempt, user);
     }
-    attempt->passwords.machine_version = directory->machine_version;
+    attempt->passwords->stored = &attempt->stored;
+    attempt->passwords->machine_version = directory->machine_version;
     if (submit_hash(attempt) != 0) {
         conclude(attempt, KV_BUSY);
     }
@@ -564,7 +569,8 @@ int kv_login_hash(struct kv_conn *conn,
         return status;
     }
     attempt = new_attempt(conn, KV_QUEUE_NEW_PASSWORDS, done);
-    if (!attempt || kv_new_passwords_read(set, &attempt->passwords) != 0 ||
+    if (!attempt || !(attempt->passwords = calloc(1, sizeof *attempt->passwords)) ||
+        kv_new_passwords_read(set, attempt->passwords) != 0 ||
         (!conn->protocol->skips_barrier && submit_barrier(conn) != 0)) {
         if (attempt) {
             free_attempt(attempt);

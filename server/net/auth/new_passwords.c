@@ -64,7 +64,7 @@ static int use_older_fields(const struct kv_new_passwords *passwords,
 {
     Kv__UserSetResult counts;
     struct kv_secrets left;
-    const int status = kv_secrets_change(&passwords->stored, set, &left, &counts, ret_error);
+    const int status = kv_secrets_change(passwords->stored, set, &left, &counts, ret_error);
 
     if (status != 0 || left.n_passwords > 1) {
         return status == KV_NOT_FOUND ? status : 0;

@@ -15,7 +15,7 @@ struct kv_new_passwords {
         uint8_t sha256[KV_SHA256_BYTES];
         char verifier[KV_VERIFIER_BYTES_MAX + 1]; /* "": it is not hashed yet */
     } all[KV_SET_PASSWORDS_MAX];
-    struct kv_secrets stored; /* what the user has, by the directory */
+    const struct kv_secrets *stored; /* what the user has, by the directory */
     uint32_t machine_version;
 };
 
