@@ -116,7 +116,8 @@ def test_no_listed_password_stays_in_memory(cluster, root):
     assert root.call(user_set=refused).code == kv.TOO_LARGE
     words = b"<" + passwords[0], b">" + passwords[5]
     assert redis_root(node).call("ACL", "SETUSER", "listed", *words) == OK
-    assert b"does not exist" in redis_root(node).call("ACL", "SETUSER", "listed", b"<" + passwords[6])
+    unknown = b"<" + passwords[6]
+    assert b"does not exist" in redis_root(node).call("ACL", "SETUSER", "listed", unknown)
     try:
         pieces = list(memory_of(node.process))
     except PermissionError:

@@ -395,9 +395,10 @@ static void rotate(const struct drafting *drafting, const struct kv_user *user, 
         set->n_add_passwords = 1;
     } else {
         const char *older = user->secrets.passwords[0].verifier;
+        const size_t size = strlen(older) + 1;
 
         password->secret_case = KV__PASSWORD__SECRET_VERIFIER;
-        password->verifier = strcpy(kv_test_alloc(drafting->arena, strlen(older) + 1), older);
+        password->verifier = memcpy(kv_test_alloc(drafting->arena, size), older, size);
         set->remove_passwords = list;
         set->n_remove_passwords = 1;
     }
