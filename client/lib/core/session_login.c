@@ -361,7 +361,7 @@ struct kv_slice kv_credentials_new_password(const struct kv_session_login *login
         request->command_case == KV__REQUEST__COMMAND_USER_SET ? request->user_set : NULL;
 
     if (set && set->name && has_password(login) && strcmp(set->name, login->user) == 0 &&
-        set->secret_case == KV__USER_SET__SECRET_PASSWORD &&
+        set->secret_case == KV__USER_SET__SECRET_PASSWORD && !set->dry_run &&
         set->password.len <= KV_PASSWORD_BYTES_MAX) {
         return kv_slice_of_proto(set->password);
     }
