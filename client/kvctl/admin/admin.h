@@ -12,6 +12,9 @@ extern const struct kvctl_group kvctl_role_group;
 extern const struct kvctl_group kvctl_shard_group;
 extern const struct kvctl_group kvctl_user_group;
 
+/* --- apply/commands_apply.c --- */
+int kvctl_run_apply(struct kvctl *kvctl);
+
 /* --- commands_cluster.c --- */
 /* Prints the node's warnings about the size of the store and its limit, or nothing on a failure. */
 void kvctl_warn_of_data_limit(struct kvctl *kvctl, struct kv_client *client, const char *who);
@@ -40,6 +43,13 @@ int kvctl_read_setting(struct kvctl *kvctl,
 /* Returns a value as `config set` takes it: its name, or else its number in ret_text. */
 const char *
 kvctl_setting_text(const char *unit, uint64_t value, char ret_text[KV_AMOUNT_TEXT_BYTES]);
+/* Reads a name of a value, an amount with the setting's unit, or a bare number. */
+bool kvctl_parse_setting(const char *text, const char *unit, uint64_t *ret_value);
+/* Returns the words for a message about what that function takes. They may be in ret_text. */
+enum { KVCTL_FORMS_BYTES = 256 };
+const char *kvctl_setting_forms(const char *unit, char ret_text[KVCTL_FORMS_BYTES]);
+/* ConfigList leaves these out, because scripts rely on its released lines. NULL ends the list. */
+extern const char *const kvctl_unlisted_settings[];
 int kvctl_run_config_list(struct kvctl *kvctl);
 int kvctl_run_config_get(struct kvctl *kvctl);
 int kvctl_run_config_set(struct kvctl *kvctl);

@@ -146,23 +146,23 @@ print_setting(struct kvctl *kvctl, struct kvctl_out *out, const struct kv_config
     }
 }
 
-/* ConfigList leaves these out, because scripts rely on its released lines. */
+const char *const kvctl_unlisted_settings[] = {"data-room",
+                                               "etcd-value-limit",
+                                               "history-share",
+                                               KVCTL_HOLD_SETTING,
+                                               "memory-room",
+                                               "short-history",
+                                               "redis-wide",
+                                               "stream-eviction",
+                                               "last-standby",
+                                               "last-unrelated-backup",
+                                               NULL};
+
 static int print_unlisted(struct kvctl *kvctl, struct kvctl_out *out, struct kv_error *ret_error)
 {
-    static const char *const names[] = {"data-room",
-                                        "etcd-value-limit",
-                                        "history-share",
-                                        KVCTL_HOLD_SETTING,
-                                        "memory-room",
-                                        "short-history",
-                                        "redis-wide",
-                                        "stream-eviction",
-                                        "last-standby",
-                                        "last-unrelated-backup"};
-
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    for (const char *const *name = kvctl_unlisted_settings; *name; name++) {
         struct kvctl_setting setting;
-        const int status = kvctl_read_setting(kvctl, names[i], &setting, ret_error);
+        const int status = kvctl_read_setting(kvctl, *name, &setting, ret_error);
 
         /* An older machine version lacks some of them. */
         if (status == 0) {
@@ -315,8 +315,7 @@ static void report_effects(struct kvctl *kvctl,
 
 /* ---------------------------------------------------------------- set */
 
-/* Reads a name of a value, an amount with the setting's unit, or a bare number. */
-static bool parse_setting(const char *text, const char *unit, uint64_t *ret_value)
+bool kvctl_parse_setting(const char *text, const char *unit, uint64_t *ret_value)
 {
     int64_t number;
 
@@ -348,25 +347,32 @@ static void show_setting(FILE *out, const char *name, const char *unit, uint64_t
     }
 }
 
+const char *kvctl_setting_forms(const char *unit, char ret_text[KVCTL_FORMS_BYTES])
+{
+    size_t used = 0;
+
+    if (!name_of_value(unit, 0)) {
+        return strcmp(unit, "ms") == 0      ? KV_TIME_FORMS ", or a number of milliseconds"
+               : strcmp(unit, "bytes") == 0 ? KV_SIZE_FORMS ", or a number of bytes"
+                                            : "a whole number, 0 or more";
+    }
+    for (uint64_t value = 0; name_of_value(unit, value); value++) {
+        kv_format(ret_text + used, KVCTL_FORMS_BYTES - used, "%s, ", name_of_value(unit, value));
+        used = strlen(ret_text);
+    }
+    kv_format(ret_text + used, KVCTL_FORMS_BYTES - used, "or a number");
+    return ret_text;
+}
+
 static int wrong_setting(struct kvctl *kvctl, const char *unit)
 {
-    const char *text = kvctl->args.arguments[1];
-    const char *forms = strcmp(unit, "ms") == 0      ? KV_TIME_FORMS ", or a number of milliseconds"
-                        : strcmp(unit, "bytes") == 0 ? KV_SIZE_FORMS ", or a number of bytes"
-                                                     : "a whole number, 0 or more";
-    char names[256] = "";
+    char forms[KVCTL_FORMS_BYTES];
 
-    for (uint64_t value = 0; name_of_value(unit, value); value++) {
-        const size_t used = strlen(names);
-
-        kv_format(names + used, sizeof names - used, "%s, ", name_of_value(unit, value));
-    }
     return kvctl_usage(kvctl,
-                       "config set: %s must be %s%s, not \"%.100s\"",
+                       "config set: %s must be %s, not \"%.100s\"",
                        kvctl->args.arguments[0],
-                       names,
-                       names[0] ? "or a number" : forms,
-                       text);
+                       kvctl_setting_forms(unit, forms),
+                       kvctl->args.arguments[1]);
 }
 
 /* Sets the setting that the first argument names to a number or a text. */
@@ -404,7 +410,7 @@ static int set_setting(struct kvctl *kvctl, const char *unit, const char *shown_
     uint64_t previous = 0;
     uint64_t value;
 
-    if (!parse_setting(kvctl->args.arguments[1], unit, &value)) {
+    if (!kvctl_parse_setting(kvctl->args.arguments[1], unit, &value)) {
         return wrong_setting(kvctl, unit);
     }
     read_dependents(kvctl, before);

@@ -18,6 +18,8 @@ enum {
     /* The mover and the controller ask again by themselves. */
     STATE_DEADLINE_MS = 1000,
     STEP_DEADLINE_MS = 3000,
+    /* Posted requests of a link. Each may cost the node two hashes, which must fit the timeout. */
+    POSTED_MAX = 16,
     PROGRESS_MS = 2000,
     NS_PER_MS = 1000000,
 };
@@ -61,6 +63,7 @@ void kvctl_shards_point(struct kvctl_shards *shards, uint32_t shard, const char 
 
     disconnect(link);
     link->is_anonymous = false;
+    link->password = NULL;
     kv_format(link->endpoints, sizeof link->endpoints, "%s", endpoints);
 }
 
@@ -92,6 +95,9 @@ static struct kv_client_options options_of(const struct kvctl_shards *shards, ui
     options.impatient = !shards->kvctl->args.command->stays;
     if (link->is_anonymous) {
         options.user = options.password = NULL;
+        options.read_password = NULL;
+    } else if (link->password) {
+        options.password = link->password;
         options.read_password = NULL;
     }
     return options;
@@ -168,9 +174,18 @@ static void on_reply(void *arg, int status, const Kv__Reply *reply, const struct
     }
 }
 
+static struct kv_call_options repeatable_options(const struct kvctl *kvctl)
+{
+    struct kv_call_options options = kvctl_call_options(kvctl);
+
+    options.repeatable = true;
+    options.serializable = options.serializable && !kvctl->args.command->writes;
+    return options;
+}
+
 static struct call exchange(struct kvctl_shards *shards, uint32_t shard, const Kv__Request *request)
 {
-    struct kv_call_options options = kvctl_call_options(shards->kvctl);
+    const struct kv_call_options options = repeatable_options(shards->kvctl);
     struct kvctl_link *link = &shards->links[shard];
     struct call call = {.error = {KV_CLOSED, "interrupted"}};
     uint64_t id;
@@ -179,8 +194,6 @@ static struct call exchange(struct kvctl_shards *shards, uint32_t shard, const K
     if (kvctl_interrupted() || connect_to(shards, shard, &call.error) != 0) {
         return call;
     }
-    options.repeatable = true;
-    options.serializable = options.serializable && !shards->kvctl->args.command->writes;
     status = kv_async_call(link->async, request, &options, on_reply, &call, &id);
     if (status != 0) {
         kv_error_set(&call.error, status, "the request cannot be sent");
@@ -214,6 +227,55 @@ int kvctl_shards_call(struct kvctl_shards *shards,
         kv_error_set(&shards->error, call.error.status, "shard %u: %s", shard, call.error.message);
     }
     return call.error.status;
+}
+
+/* ---------------------------------------------------------------- many requests */
+
+/* Waits until at most n requests of the link have no answer. A signal ends them all. */
+static int wait_for_answers(struct kvctl_shards *shards, struct kvctl_link *link, size_t n)
+{
+    int status = 0;
+
+    while (status == 0 && link->async && kv_async_pending(link->async) > n) {
+        status = turn(shards, UINT64_MAX);
+    }
+    if (status != 0) {
+        disconnect(link);
+    }
+    return status;
+}
+
+int kvctl_shards_post(struct kvctl_shards *shards,
+                      uint32_t shard,
+                      const Kv__Request *request,
+                      kv_async_fn fn,
+                      void *arg)
+{
+    const struct kv_call_options options = repeatable_options(shards->kvctl);
+    struct kvctl_link *link = &shards->links[shard];
+    int status = wait_for_answers(shards, link, POSTED_MAX - 1);
+
+    if (status == 0 && kvctl_interrupted()) {
+        return kv_error_set(&shards->error, KV_CLOSED, "interrupted");
+    }
+    status = status ? status : connect_to(shards, shard, &shards->error);
+    if (status != 0) {
+        return status;
+    }
+    status = kv_async_call(link->async, request, &options, fn, arg, NULL);
+    return status ? kv_error_set(&shards->error, status, "the request cannot be sent") : 0;
+}
+
+int kvctl_shards_flush(struct kvctl_shards *shards)
+{
+    int status = 0;
+
+    for (uint32_t n = 0; n <= KV_SHARDS_MAX; n++) {
+        const int result = wait_for_answers(shards, &shards->links[n], 0);
+
+        status = status ? status : result;
+    }
+    return status;
 }
 
 /* ---------------------------------------------------------------- the mover and the controller */
@@ -456,6 +518,11 @@ void kvctl_shards_unlock(struct kvctl_shards *shards)
 
 int kvctl_shards_run(struct kvctl *kvctl, int (*run)(struct kvctl_shards *shards))
 {
+    return kvctl_shards_run_with(kvctl, run, NULL);
+}
+
+int kvctl_shards_run_with(struct kvctl *kvctl, int (*run)(struct kvctl_shards *shards), void *arg)
+{
     struct kvctl_shards *shards = calloc(1, sizeof *shards);
     int code;
 
@@ -465,6 +532,7 @@ int kvctl_shards_run(struct kvctl *kvctl, int (*run)(struct kvctl_shards *shards
         return KVCTL_LOCAL;
     }
     shards->kvctl = kvctl;
+    shards->arg = arg;
     uv_timer_init(&shards->loop, &shards->timer);
     kvctl_shards_point(shards, KVCTL_SEED, kvctl->endpoints);
     kvctl_interrupts_begin();

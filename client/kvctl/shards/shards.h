@@ -8,6 +8,7 @@
 #include "client/lib/shards/controller.h"
 #include "common/limits.h"
 
+#include <kv/async.h>
 #include <uv.h>
 
 /* In the place of a number: a cluster that is known by its endpoints alone. */
@@ -19,6 +20,7 @@ struct kvctl_link {
     struct kv_async *async;                /* NULL: the next request opens one */
     bool is_stale;                         /* the client is replaced as soon as it is idle */
     bool is_anonymous;                     /* the cluster lacks kvctl's user, and needs no login */
+    const char *password;                  /* in place of the login's; NULL: that one */
     Kv__Reply *reply;                      /* owned: of the last ShardGet; NULL: that has failed */
     struct kv_error fault;                 /* why the last survey has no state of the shard */
 };
@@ -30,6 +32,9 @@ struct kvctl_shards {
     const Kv__Shard *listed[KV_SHARDS_MAX + 1]; /* by the last survey */
     struct kvctl_states states;                 /* borrows from the links */
     bool with_counts;                           /* the caller sets it, for later states */
+    /* The caller may set these. A shard that refuses the login's password is asked with them. */
+    const char *other_passwords[KV_USER_PASSWORDS_MAX];
+    void *arg; /* of kvctl_shards_run_with() */
     struct kvctl_link links[KV_SHARDS_MAX + 1];
     uv_loop_t loop;
     uv_timer_t timer;
@@ -42,6 +47,7 @@ struct kvctl_shards {
 /* Runs a command, and returns its exit code. `run` returns a status, which is printed here, or an
  * exit code whose reason it has printed. */
 int kvctl_shards_run(struct kvctl *kvctl, int (*run)(struct kvctl_shards *shards));
+int kvctl_shards_run_with(struct kvctl *kvctl, int (*run)(struct kvctl_shards *shards), void *arg);
 /* Ends the link's connection, and gives it other endpoints. */
 void kvctl_shards_point(struct kvctl_shards *shards, uint32_t shard, const char *endpoints);
 /* Takes the members' addresses for the link's next client. */
@@ -54,6 +60,15 @@ int kvctl_shards_call(struct kvctl_shards *shards,
                       uint32_t shard,
                       const Kv__Request *request,
                       Kv__Reply **ret_reply) KV_MUST_CHECK;
+/* Sends such a request without waiting for its answer, as soon as few others of the link wait for
+ * theirs. Unless that fails, `fn` is called once: at the latest by kvctl_shards_flush(). */
+int kvctl_shards_post(struct kvctl_shards *shards,
+                      uint32_t shard,
+                      const Kv__Request *request,
+                      kv_async_fn fn,
+                      void *arg) KV_MUST_CHECK;
+/* Waits for the answers to all posted requests. KV_CLOSED: a signal has ended them. */
+int kvctl_shards_flush(struct kvctl_shards *shards) KV_MUST_CHECK;
 /* Waits. KV_CLOSED: a signal has come. */
 int kvctl_shards_sleep(struct kvctl_shards *shards, int64_t time_ms) KV_MUST_CHECK;
 /* Drives a mover to its end, and returns its error. */
@@ -99,7 +114,7 @@ bool kvctl_shards_number(struct kvctl_shards *shards, const char *text, uint32_t
 #define KVCTL_CHANGE(TAG, name, value) \
     ((Kv__ShardSet){.change_case = KV__SHARD_SET__CHANGE_##TAG, .name = (value)})
 
-/* --- sync.c --- */
+/* --- catalog.c, sync.c --- */
 /* What all shards have in common, in the order in which it is copied. */
 enum kvctl_common {
     KVCTL_COMMON_SETTINGS,

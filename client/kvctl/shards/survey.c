@@ -54,6 +54,39 @@ static bool is_complete(const Kv__ShardState *state, bool with_counts)
             state->n_slot_leased_keys == KV_ALL_SLOTS);
 }
 
+/* Tells whether the link's new login is accepted. An older server has no ShardGet. */
+static bool ask_again(struct kvctl_shards *shards, uint32_t shard, const Kv__Request *request)
+{
+    int status;
+
+    shards->links[shard].is_stale = true;
+    status = kvctl_shards_call(shards, shard, request, &shards->links[shard].reply);
+    return status == 0 || status == KV_UNSUPPORTED;
+}
+
+static void
+try_other_logins(struct kvctl_shards *shards, uint32_t shard, const Kv__Request *request)
+{
+    struct kvctl_link *link = &shards->links[shard];
+    const struct kv_error refusal = shards->error;
+
+    for (size_t i = 0; i < KV_USER_PASSWORDS_MAX && shards->other_passwords[i]; i++) {
+        link->password = shards->other_passwords[i];
+        if (strcmp(link->password, shards->kvctl->login->password.text) != 0 &&
+            ask_again(shards, shard, request)) {
+            return;
+        }
+    }
+    /* A new cluster gets its users later. */
+    link->password = NULL;
+    link->is_anonymous = !link->is_anonymous;
+    if (!ask_again(shards, shard, request)) {
+        shards->error = refusal;
+        link->is_anonymous = false;
+        link->is_stale = true;
+    }
+}
+
 const Kv__ShardState *kvctl_shards_look(struct kvctl_shards *shards, uint32_t shard)
 {
     struct kvctl_link *link = &shards->links[shard];
@@ -66,16 +99,7 @@ const Kv__ShardState *kvctl_shards_look(struct kvctl_shards *shards, uint32_t sh
     link->reply = NULL;
     if (kvctl_shards_call(shards, shard, request, &link->reply) == KV_UNAUTHENTICATED &&
         shards->kvctl->login->user) {
-        const struct kv_error refusal = shards->error;
-
-        /* A new cluster gets its users later. */
-        link->is_anonymous = !link->is_anonymous;
-        link->is_stale = true;
-        if (kvctl_shards_call(shards, shard, request, &link->reply) != 0) {
-            shards->error = refusal;
-            link->is_anonymous = false;
-            link->is_stale = true;
-        }
+        try_other_logins(shards, shard, request);
     }
     if (link->reply && !is_complete(link->reply->shard_get, get.with_counts)) {
         kv_error_set(
