@@ -7,6 +7,7 @@ set_property(TEST
     fault/file_systems fault/libkv_secured fault/power_cuts fault/stalled_disks
     fault/stream_readers fault/topic_streams fault/turns fault/watchers integration/alerts
     integration/all_or_nothing integration/answers integration/answers_in_pieces
+    integration/apply integration/apply_shards
     integration/backup_folder integration/backup_follow integration/bad_input integration/blocked_log integration/configure
     integration/bench_cloud integration/hot_keys integration/incidents integration/record
     integration/console integration/crash_loop integration/dynamodb_cluster integration/dynamodb_expressions

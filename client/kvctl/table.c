@@ -42,6 +42,22 @@ static const struct kvctl_command cluster_commands[] = {
          "and the new one. Standard error names other\nsettings that change with it.",
      .example = "kvctl config set history-age 1h",
      .run = kvctl_run_config_set},
+    {.name = "apply",
+     .arguments = "FILE | --print",
+     .min_arguments = 0,
+     .max_arguments = 1,
+     .options = KVCTL_OPTIONS(KVCTL_DRY_RUN, KVCTL_PRUNE, KVCTL_YES, KVCTL_PRINT),
+     .writes = true,
+     .opens = true,
+     .summary = "make users, roles, quotas, protection and settings match a file",
+     .details =
+         "FILE is YAML or JSON, with the sections users, roles, quotas, protected and settings; - "
+         "is standard input.\nIt names each secret as {file: PATH} or {env: VARIABLE}. kvctl "
+         "checks "
+         "the whole file first, skips what is equal,\nand prints what it changes. --prune needs "
+         "--yes to delete more than half of a section.",
+     .example = "kvctl apply cluster.yaml --dry-run",
+     .run = kvctl_run_apply},
     {.name = "status",
      .arguments = "",
      .columns = "ENDPOINT\tNODE\tROLE\tSTATE\tLEADER\tREVISION\tKEYS\tBYTES\tTERM\tVERSION",

@@ -35,7 +35,7 @@ LAYERS = {
     "server": [*BELOW_APIS, *APIS, "server/config", "server/offline", "server/link"],
     "client/include": [],
     "client/lib": ["common", "tls", "proto"],
-    # `shard repair --from` loads backups.
+    # `shard repair --from` loads backups, and `apply` validates requests.
     "client/kvctl": ["common", "tls", "proto", "proto/redis", "client/lib", "server/backups",
                      "server/offline"],
     "client/kvbench": ["common", "tls", "proto"],

@@ -172,6 +172,7 @@ const struct kvctl_command *kvctl_find_command(const char *name);
 void kvctl_unknown_command(const char *const *words, size_t n_words, struct kv_error *ret_error);
 /* The name of the list that is nearest to text, or NULL when none is near. */
 const char *kvctl_nearest(const char *text, const char *(*name_of)(size_t i), size_t n_names);
+const char *kvctl_nearest_in(const char *text, const char *const *names, size_t n_names);
 /* Returns the name of the command's option for which `name` is another word; NULL: none. */
 const char *kvctl_option_synonym(const struct kvctl_command *command, const char *name);
 /* The same, but also for abbreviations and typing errors. command NULL: among all options. */

@@ -171,6 +171,20 @@ const char *kvctl_nearest(const char *text, const char *(*name_of)(size_t i), si
     return nearest;
 }
 
+const char *kvctl_nearest_in(const char *text, const char *const *names, size_t n_names)
+{
+    const char *nearest = NULL;
+    size_t fewest = SIZE_MAX;
+
+    for (size_t i = 0; i < n_names; i++) {
+        const size_t typos = count_typos(text, names[i], strlen(names[i]));
+
+        nearest = typos < fewest ? names[i] : nearest;
+        fewest = typos < fewest ? typos : fewest;
+    }
+    return nearest;
+}
+
 /* ---------------------------------------------------------------- options */
 
 static bool takes(const struct kvctl_command *command, size_t id)

@@ -83,6 +83,7 @@ struct kvctl_document {
     int64_t etcd_revision;          /* in the header of an export of etcd; else 0 */
     bool moved;                     /* some of it is newer: that revision was not kept */
     bool has_limiters;              /* $limiter is a type: only in lines */
+    bool may_have_secrets;          /* mistakes quote no word of the file */
     size_t depth_max;               /* of a node that is read; 0: KVCTL_DEPTH_MAX */
     const char *file;               /* for mistakes; NULL: the cluster */
     struct kvctl_mistake *mistakes; /* in order of lines after reading */
@@ -113,13 +114,15 @@ enum kvctl_lists {
 /* What null becomes where it is written; nothing behind a colon is the empty text. */
 enum kvctl_nulls { KVCTL_NULLS_REFUSED, KVCTL_NULLS_EMPTY, KVCTL_NULLS_SKIPPED };
 
+struct kvctl_node;
 struct kvctl_reading {
     const char *file; /* its name, for messages */
     enum kvctl_notation notation;
     enum kvctl_lists lists;
     enum kvctl_nulls nulls;
-    struct kv_bytes into; /* what its keys get in front; ends with a slash */
-    bool exported;        /* YAML or JSON by kvctl itself, whatever the file is called */
+    struct kv_bytes into;         /* what its keys get in front; ends with a slash */
+    bool exported;                /* YAML or JSON by kvctl itself, whatever the file is called */
+    struct kvctl_node **ret_tree; /* not NULL: it gets the tree, and no entries are made */
 };
 
 /* --- document.c --- */
@@ -176,6 +179,7 @@ struct kvctl_node {
     struct kv_bytes name; /* in a mapping */
     struct kv_bytes text; /* of a scalar */
     size_t line;          /* 0: not known */
+    size_t name_line;     /* of a name in YAML, whose value may begin below it; else 0 */
     size_t depth;
     size_t n_children;
     struct kvctl_node *first;
@@ -277,6 +281,8 @@ int kvctl_document_parse(struct kvctl_document *document,
 int kvctl_document_of_tree(struct kvctl_document *document,
                            struct kvctl_node *root,
                            struct kv_error *ret_error) KV_MUST_CHECK;
+/* Orders the mistakes by their lines. */
+void kvctl_sort_mistakes(struct kvctl_document *document);
 /* The word of an option: "env". false: it is none. */
 bool kvctl_parse_notation(const char *word, enum kvctl_notation *ret_notation);
 
@@ -286,6 +292,8 @@ int kvctl_document_write(const struct kvctl_document *document,
                          enum kvctl_notation notation,
                          FILE *file,
                          struct kv_error *ret_error) KV_MUST_CHECK;
+/* Writes a JSON object as YAML, and overwrites it meanwhile. KV_IO, KV_NO_MEMORY. */
+int kvctl_json_to_yaml(struct kv_buf *json, FILE *file, struct kv_error *ret_error) KV_MUST_CHECK;
 /* The value of one entry as JSON, on one line. */
 void kvctl_entry_put_json(struct kv_json_writer *writer, const struct kvctl_entry *entry);
 

@@ -117,6 +117,11 @@ static int check_word(struct reader *reader, const struct kv_json_token *token)
     if (size == 0 || first == '#' || first == '\'') {
         return misplaced(reader, token->offset, "a value");
     }
+    if (size != token->text.size && reader->document->may_have_secrets) {
+        return kvctl_wrong(reader->document,
+                           line_of(reader),
+                           "a word is not a JSON value: put strings in double quotes");
+    }
     if (size != token->text.size) {
         return kvctl_wrong(reader->document,
                            line_of(reader),

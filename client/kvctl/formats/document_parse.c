@@ -209,6 +209,10 @@ static int read_text(struct kvctl_document *document,
     if (status < 0 || !root) {
         return status;
     }
+    if (reading->ret_tree) {
+        *reading->ret_tree = root;
+        return 0;
+    }
     if (notation == KVCTL_JSON_TEXT && reading->notation == KVCTL_ANY_NOTATION &&
         !reading->exported) {
         if (kvctl_is_answer(root)) {
@@ -231,6 +235,13 @@ static int compare_lines(const void *a, const void *b)
     const struct kvctl_mistake *y = b;
 
     return (x->line > y->line) - (x->line < y->line);
+}
+
+void kvctl_sort_mistakes(struct kvctl_document *document)
+{
+    if (document->n_mistakes > 0) {
+        qsort(document->mistakes, document->n_mistakes, sizeof *document->mistakes, compare_lines);
+    }
 }
 
 /* The first mistake, and how many there are. */
@@ -257,9 +268,7 @@ static int finish(struct kvctl_document *document, int status, struct kv_error *
     if (status == 0 && document->n_wrong == 0) {
         status = kvctl_document_sort(document, ret_error);
     }
-    if (document->n_mistakes > 0) {
-        qsort(document->mistakes, document->n_mistakes, sizeof *document->mistakes, compare_lines);
-    }
+    kvctl_sort_mistakes(document);
     if (document->n_wrong > 0) {
         return fail(document, ret_error);
     }

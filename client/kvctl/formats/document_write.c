@@ -169,7 +169,7 @@ static yaml_scalar_style_t style_of(enum kv_json_kind kind, struct kv_bytes text
     const char *p = text.data;
     bool lines = false;
 
-    if (kind == KV_JSON_NUMBER) {
+    if (kind != KV_JSON_STRING && kind != KV_JSON_NAME) {
         return YAML_PLAIN_SCALAR_STYLE;
     }
     if (is_special(text) || strchr(" \t\n", p[0])) {
@@ -340,4 +340,17 @@ int kvctl_document_write(const struct kvctl_document *document,
     }
     yaml_emitter_delete(&emitter);
     return status;
+}
+
+int kvctl_json_to_yaml(struct kv_buf *json, FILE *file, struct kv_error *ret_error)
+{
+    yaml_emitter_t emitter;
+    bool is_written;
+
+    if (!yaml_emitter_initialize(&emitter)) {
+        return kv_error_set(ret_error, KV_NO_MEMORY, "out of memory");
+    }
+    is_written = begin_yaml(&emitter, file) && emit_members(&emitter, json) && end_yaml(&emitter);
+    yaml_emitter_delete(&emitter);
+    return is_written ? 0 : kv_error_set(ret_error, KV_IO, "cannot write the output");
 }

@@ -29,6 +29,7 @@ struct reader {
     struct kvctl_node *root;   /* of the present one */
     struct kvctl_node *parent; /* that is open */
     struct kv_bytes name;      /* of the next member of a mapping */
+    size_t name_line;
     bool named;
     bool merge; /* the name is a plain << */
     struct anchor *anchors;
@@ -42,6 +43,12 @@ static int copy(struct reader *reader, const void *data, size_t size, struct kv_
 
     *ret_bytes = kv_bytes_of(memory, size);
     return memory ? 0 : KV_NO_MEMORY;
+}
+
+/* Returns a tag or alias for a message. A password without quotes may have been read as one. */
+static const char *shown(const struct reader *reader, const void *word)
+{
+    return reader->document->may_have_secrets ? "..." : word;
 }
 
 /* ---------------------------------------------------------------- tags */
@@ -78,7 +85,7 @@ static const char *type_of(struct reader *reader, const char *tag, size_t line)
         reader->document,
         line,
         "unknown tag %.100s: use !string !counter !hash !list !set !zset !stream or !base64",
-        tag);
+        shown(reader, tag));
     return NULL;
 }
 
@@ -115,15 +122,20 @@ find_anchor(struct reader *reader, const yaml_char_t *name, size_t line)
         }
         for (const struct kvctl_node *node = reader->parent; node; node = node->parent) {
             if (node == anchor->node) {
-                kvctl_wrong(
-                    reader->document, line, "the alias *%.100s is inside of its own anchor", name);
+                kvctl_wrong(reader->document,
+                            line,
+                            "the alias *%.100s is inside of its own anchor",
+                            shown(reader, name));
                 return NULL;
             }
         }
         return anchor->node;
     }
-    kvctl_wrong(
-        reader->document, line, "the alias *%.100s has no anchor &%.100s before it", name, name);
+    kvctl_wrong(reader->document,
+                line,
+                "the alias *%.100s has no anchor &%.100s before it",
+                shown(reader, name),
+                shown(reader, name));
     return NULL;
 }
 
@@ -150,6 +162,7 @@ static int copy_tree(struct reader *reader,
             return status;
         }
         node->name = from->name;
+        node->name_line = from->name_line;
         node->text = from->text;
         if (from == source) {
             *ret_node = node;
@@ -288,6 +301,8 @@ static bool wants_name(const struct reader *reader)
 static void finish_node(struct reader *reader, struct kvctl_node *node)
 {
     node->name = reader->name;
+    node->name_line = reader->name_line;
+    reader->name_line = 0;
     node->merge = reader->merge && reader->named;
     reader->named = false;
     reader->merge = false;
@@ -340,6 +355,7 @@ static int read_scalar(struct reader *reader, const yaml_event_t *event)
 
     if (status == 0 && wants_name(reader)) {
         reader->name = text;
+        reader->name_line = event->start_mark.line + 1;
         reader->named = true;
         reader->merge = plain && kvctl_bytes_equal(text, kv_bytes_str("<<"));
         return 0;

@@ -22,7 +22,7 @@ static const struct {
         {IN_DATABASE, ",eval,evalsha,fcall,export,import,edit,rollback,watch,shell,pipe,"},
         {OF_CLUSTER, ",compact,lease grant,lease revoke,lease keepalive,lease info,lease list,"},
         {UNSUPPORTED, ",user grant,user revoke,role grant,role revoke,quota set,quota delete,"},
-        {UNSUPPORTED, ",protect,unprotect,shard init,shard home,"},
+        {UNSUPPORTED, ",protect,unprotect,apply,shard init,shard home,"},
 },
   group_rules[] = {
       {IN_DATABASE, ",strings,counters,hashes,lists,sets,sorted-sets,streams,consumers,"},
