@@ -1,5 +1,5 @@
 /* kvctl's commands on nodes. */
-#include "client/kvctl/admin/access.h"
+#include "client/kvctl/access/access.h"
 #include "client/kvctl/admin/admin.h"
 #include "client/kvctl/admin/members.h"
 #include "client/kvctl/admin/wait.h"

@@ -1,5 +1,5 @@
 /* `kvctl status` on a terminal: a few labelled lines for each node. */
-#include "client/kvctl/admin/access.h"
+#include "client/kvctl/access/access.h"
 #include "client/kvctl/admin/admin.h"
 #include "client/kvctl/cli/screen.h"
 #include "common/format.h"

@@ -1,5 +1,5 @@
 /* The output of `kvctl apply`: its steps, and the present state as a file. Neither has a secret. */
-#include "client/kvctl/admin/access.h"
+#include "client/kvctl/access/access.h"
 #include "client/kvctl/admin/admin.h"
 #include "client/kvctl/apply/apply.h"
 #include "client/lib/bytes.h"

@@ -1,6 +1,6 @@
 #include "client/kvctl/config/protect.h"
 
-#include "client/kvctl/admin/access.h"
+#include "client/kvctl/access/access.h"
 #include "client/lib/bytes.h"
 #include "common/math/min_max.h"
 #include "proto/bytes.h"

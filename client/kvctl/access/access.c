@@ -1,5 +1,5 @@
 /* Grants from words and back; users and roles as text. */
-#include "client/kvctl/admin/access.h"
+#include "client/kvctl/access/access.h"
 #include "client/kvctl/cli/request.h"
 #include "client/lib/blocking.h"
 #include "client/lib/bytes.h"

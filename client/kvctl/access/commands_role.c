@@ -1,5 +1,5 @@
 /* kvctl's commands on roles. */
-#include "client/kvctl/admin/access.h"
+#include "client/kvctl/access/access.h"
 #include "client/kvctl/admin/admin.h"
 
 static int send_change(struct kvctl *kvctl, Kv__RoleSet *set)

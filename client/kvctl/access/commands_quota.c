@@ -1,5 +1,5 @@
 /* kvctl's commands on the quotas of prefixes. */
-#include "client/kvctl/admin/access.h"
+#include "client/kvctl/access/access.h"
 #include "client/kvctl/admin/admin.h"
 #include "client/lib/bytes.h"
 

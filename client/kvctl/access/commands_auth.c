@@ -1,5 +1,5 @@
 /* kvctl's commands on the mode of the cluster, and whoami. */
-#include "client/kvctl/admin/access.h"
+#include "client/kvctl/access/access.h"
 #include "client/kvctl/admin/admin.h"
 #include "client/kvctl/cli/login.h"
 

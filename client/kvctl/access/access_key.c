@@ -1,5 +1,5 @@
 /* kvctl user access-key. */
-#include "client/kvctl/admin/access.h"
+#include "client/kvctl/access/access.h"
 #include "client/kvctl/cli/login.h"
 #include "client/kvctl/cli/routing.h"
 #include "client/lib/bytes.h"

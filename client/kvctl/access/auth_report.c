@@ -1,6 +1,6 @@
 /* `kvctl auth report`: the rows of all members as one list, each with the command that grants what
  * was missing. Clients have chosen the keys in it, so each is quoted. */
-#include "client/kvctl/admin/access.h"
+#include "client/kvctl/access/access.h"
 #include "client/kvctl/admin/members.h"
 #include "client/kvctl/cli/login.h"
 #include "client/lib/bytes.h"

@@ -1,5 +1,5 @@
 /* kvctl's commands on users. */
-#include "client/kvctl/admin/access.h"
+#include "client/kvctl/access/access.h"
 #include "client/kvctl/admin/admin.h"
 #include "client/kvctl/cli/login.h"
 #include "client/lib/bytes.h"
