@@ -143,7 +143,8 @@ function isRepeatable(request) {
   if (effect === 'TXN') return then.every(isRepeatable) && otherwise.every(isRepeatable);
   if (effect === 'WRITE_IF_STORED') return store.length === 0;
   if (effect === 'WRITE_IF_WAITS') return Number(blockMs) === 0;
-  return !['WRITE', 'WRITE_OR_DRY', 'NODE'].includes(effect) || flags.includes('REPEATABLE');
+  if (effect === 'WRITE_OR_DRY') return Boolean(request[name].dryRun);
+  return !['WRITE', 'NODE'].includes(effect) || flags.includes('REPEATABLE');
 }
 
 module.exports = {

@@ -14,6 +14,7 @@ import released_build
 import shards_kvctl
 from aws_clients import boto
 from kvcluster import KVD, WITH_REDIS, Cluster, kv, run_kvctl, wait_until
+from pythoncase import kvd
 from shards import Shards
 from users import ROOT_PASSWORD, add_user, cluster_with_users, memory_of, ok, who
 
@@ -79,6 +80,15 @@ def test_a_dry_run_writes_nothing(cluster, root):
     result = ok(root.call(user_set=change)).user_set
     assert result == kv.UserSetResult(changed=True, passwords_added=1, passwords_kept=1)
     assert ok(root.call(status=kv.Status())).status.commit_index == index
+
+
+def test_a_dry_run_in_python_keeps_the_own_password(cluster, root):
+    add_user(root, "tool", password=b"pw", add_roles=["root"])
+    with kvd.Client(cluster.endpoints(), user="tool", password="pw") as client:
+        request = kvd.kv_pb2.Request(user_set={"name": "tool", "password": b"other", "dry_run": True})
+        assert client.call(request).user_set.changed
+        ok(root.call(user_set=kv.UserSet(name="tool", logout=True)))
+        assert client.who_am_i().user.name == "tool"
 
 
 def test_kvctl_rotates_a_password(cluster, root, tmp_path):

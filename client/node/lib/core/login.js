@@ -221,7 +221,7 @@ class Login {
 
   newPasswordIn({ userSet }) {
     const isOwn = this.#user && userSet?.name === this.#user && userSet.password?.length;
-    return isOwn ? Buffer.from(userSet.password) : null;
+    return isOwn && !userSet.dryRun ? Buffer.from(userSet.password) : null;
   }
 
   /** A change may end the login before its answer arrives, so it counts once it is sent. */

@@ -51,7 +51,7 @@ def is_repeatable(request: pb.Request) -> bool:
         return not getattr(request, name).store
     if name in WRITE_IF_WAITS:
         return not getattr(request, name).block_ms
-    return name in REPEATABLE
+    return name in REPEATABLE or request.user_set.dry_run
 
 
 class Call:

@@ -177,7 +177,7 @@ class Session:
         call.may_repeat |= repeatable
         call.needs_stamp &= self.once.enabled
         if call.name == "user_set" and request.user_set.name == self.credentials.user != "":
-            call.new_password = request.user_set.password
+            call.new_password = b"" if request.user_set.dry_run else request.user_set.password
         return self._add(call, NEVER if call.endless else self.now + timeout)
 
     def submit_own(
