@@ -85,8 +85,8 @@ def test_a_dry_run_writes_nothing(cluster, root):
 def test_a_dry_run_in_python_keeps_the_own_password(cluster, root):
     add_user(root, "tool", password=b"pw", add_roles=["root"])
     with kvd.Client(cluster.endpoints(), user="tool", password="pw") as client:
-        request = kvd.kv_pb2.Request(user_set={"name": "tool", "password": b"other", "dry_run": True})
-        assert client.call(request).user_set.changed
+        change = {"name": "tool", "password": b"other", "dry_run": True}
+        assert client.call(kvd.kv_pb2.Request(user_set=change)).user_set.changed
         ok(root.call(user_set=kv.UserSet(name="tool", logout=True)))
         assert client.who_am_i().user.name == "tool"
 

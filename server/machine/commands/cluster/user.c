@@ -354,8 +354,8 @@ static void give_identities(struct kv_machine *machine,
     Kv__User *user = &draft->user;
     const uint64_t own = user->identity;
     const bool is_disabled = former && former->record->enabled && !user->enabled;
-    const bool replaces_all = set->secret_case && counts->passwords_kept == 0 &&
-                              counts->passwords_added + counts->passwords_removed > 0;
+    const bool replaces_all =
+        set->secret_case && counts->passwords_kept == 0 && counts->passwords_removed > 0;
     const bool ends_logins = !former || set->logout || is_disabled || replaces_all ||
                              (former->record->by_certificate && !user->by_certificate);
     const bool shares = secrets->n_passwords == 1 && secrets->passwords[0].identity == 0 &&

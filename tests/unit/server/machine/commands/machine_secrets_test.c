@@ -107,8 +107,10 @@ static void a_certificate_outlasts_a_rotation(void **state)
     struct access_rig *rig = *state;
     uint64_t certified, a;
 
-    SET(rig, OK, "verifier: 'a' by_certificate: 1");
-    certified = identity_of(rig, "u"), a = password(rig, 0);
+    SET(rig, OK, "by_certificate: 1");
+    certified = identity_of(rig, "u");
+    SET(rig, OK, "verifier: 'a'");
+    a = password(rig, 0);
     SET(rig, OK, ADD("b"));
     SET(rig, OK, "verifier: 'b'");
     HAS_ENDED(rig, a);
