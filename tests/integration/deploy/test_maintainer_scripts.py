@@ -24,4 +24,5 @@ def test_data_is_kept(tmp_path, step):
     script, *arguments = step.split()
     subprocess.run([ROOT / "deploy/debian/kvd" / script, *arguments], check=True,
                    env={"DPKG_ROOT": root, "PATH": f"{stand_ins}:{os.environ['PATH']}"})
-    assert [(root / directory / "file").read_text() for directory in DIRECTORIES] == ["data"] * len(DIRECTORIES)
+    kept = [(root / directory / "file").read_text() for directory in DIRECTORIES]
+    assert kept == ["data"] * len(DIRECTORIES)
