@@ -170,7 +170,8 @@ static void set_passwords(struct draft *draft)
                                ? KV__USER_SET__SECRET_PASSWORD
                                : KV__USER_SET__SECRET_PASSWORD_SHA256;
         set->password = only->plain;
-    } else if (draft->n_kept == 0 && draft->n_stored > draft->removed.n) {
+    } else if (draft->n_kept == 0 &&
+               draft->n_stored > (draft->added.n > 0 ? draft->removed.n : 0)) {
         set->secret_case = KV__USER_SET__SECRET_NO_PASSWORD;
         set->no_password = true;
     }

@@ -219,6 +219,13 @@ static int change_passwords(const struct kv_secrets *former,
         status = add_password(secrets, set->add_passwords[i]->verifier, 0, ret_error);
     }
     counts->passwords_added = (uint32_t)secrets->n_passwords - counts->passwords_kept;
+    if (secrets->n_passwords == 0 && set->n_remove_passwords > 0 && !set->secret_case &&
+        strcmp(set->name, KV_USER_DEFAULT) == 0) {
+        return kv_error_set(ret_error,
+                            KV_CONDITION_FAILED,
+                            "without a password the user default lets every client in: add another "
+                            "one first, or use --no-password to mean that");
+    }
     return status;
 }
 

@@ -9,6 +9,8 @@
 #include "common/status.h"
 #include "proto/kv.pb-c.h"
 
+#define KV_USER_DEFAULT "default"
+
 /* The older ones come first. An identity of 0 marks one that a change has just added. */
 struct kv_secrets {
     size_t n_passwords;
@@ -27,7 +29,7 @@ struct kv_secrets {
 /* Checks the passwords and keys of a request. KV_INVALID, KV_TOO_LARGE. */
 int kv_secrets_validate(const Kv__UserSet *set, struct kv_error *ret_error) KV_MUST_CHECK;
 /* Makes what a valid request with hashed passwords leaves of `former`, and counts the differences.
- * KV_NOT_FOUND, KV_TOO_LARGE. */
+ * KV_NOT_FOUND, KV_EXISTS, KV_TOO_LARGE. KV_CONDITION_FAILED: a removal would open `default`. */
 int kv_secrets_change(const struct kv_secrets *former,
                       const Kv__UserSet *set,
                       struct kv_secrets *ret_secrets,

@@ -8,7 +8,6 @@
 #include "server/machine/access/rights.h"
 #include "server/machine/access/secrets.h"
 
-#define KV_USER_DEFAULT "default"
 enum { KV_USERS_RECENT = 256 };
 
 /* A message of kv.proto in both forms. */

@@ -67,7 +67,7 @@ static int use_older_fields(const struct kv_new_passwords *passwords,
     const int status = kv_secrets_change(passwords->stored, set, &left, &counts, ret_error);
 
     if (status != 0 || left.n_passwords > 1) {
-        return status == KV_NOT_FOUND ? status : 0;
+        return status == KV_TOO_LARGE ? 0 : status;
     }
     set->n_remove_passwords = set->n_add_passwords = 0;
     if (left.n_passwords == 0) {

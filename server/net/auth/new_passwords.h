@@ -25,8 +25,7 @@ int kv_new_passwords_read(const Kv__UserSet *set,
 /* Overwrites the passwords of any request. Their sizes stay, so a valid request stays valid. */
 void kv_new_passwords_cleanse(const Kv__UserSet *set);
 /* Puts the verifiers, as copies in the arena, into the request that they were read from. KV_BUSY:
- * no memory. KV_NOT_FOUND: an older machine version is active, and a password to remove is not the
- * user's. */
+ * no memory. While an older machine version is active, also errors of kv_secrets_change(). */
 int kv_new_passwords_put(const struct kv_new_passwords *passwords,
                          struct kv_arena *arena,
                          Kv__UserSet *set,

@@ -110,6 +110,17 @@ def test_kvctl_rotates_a_password(cluster, root, tmp_path):
     ok(node.client(login=kv.Login(token=new.hello.login.token)).hello)
 
 
+def test_default_is_opened_only_by_name(cluster, root, tmp_path):
+    node = cluster.leader()
+    add_user(root, "default", password=b"pw")
+    removal = "user", "passwd", "default", "--remove", file_of(tmp_path, "pw")
+    assert "lets every client in" in as_root(cluster, *removal, code=2)
+    assert who(node.client()) == "UNAUTHENTICATED"
+    assert redis_root(node).call("ACL", "SETUSER", "default", "<pw", "nopass") == OK
+    assert who(node.client()) == "default"
+    as_root(cluster, "user", "delete", "default")
+
+
 def test_a_client_sends_no_verifier_in_a_list(root):
     for field in "add_passwords", "remove_passwords":
         change = kv.UserSet(name="root", **{field: [kv.Password(plain=b"a"), {"verifier": "v"}]})

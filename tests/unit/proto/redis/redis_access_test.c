@@ -217,7 +217,7 @@ static void test_a_stored_password_stays_unless_it_is_named(void **state)
 
     call = say(rig, "acl setuser u <wrong");
     reply_with(rig, call, KV__CODE__OK, &user);
-    assert_int_equal(call->request->user_set->secret_case, KV__USER_SET__SECRET__NOT_SET);
+    assert_int_equal(call->request->user_set->secret_case, KV__USER_SET__SECRET_NO_PASSWORD);
     assert_int_equal(call->request->user_set->n_remove_passwords, 1);
 
     call = say(rig, "acl setuser u <one <two");

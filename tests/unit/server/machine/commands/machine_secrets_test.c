@@ -168,6 +168,17 @@ static void a_user_rotates_its_own_passwords_and_no_key(void **state)
     EXPECT(rig, ADMIN, CONDITION_FAILED, "user_set { name: 'root' " REMOVE("v") " }");
 }
 
+static void a_removal_does_not_open_default(void **state)
+{
+    struct access_rig *rig = *state;
+
+    (void)add_user(rig, "default", "");
+    EXPECT(rig, ADMIN, CONDITION_FAILED, "user_set { name: 'default' " REMOVE("v") " }");
+    HAS_ENDED(rig, NOBODY);
+    EXPECT(rig, ADMIN, OK, "user_set { name: 'default' no_password: 1 " REMOVE("v") " }");
+    WORKS(rig, NOBODY);
+}
+
 static void keys_need_a_real_root_in_every_mode(void **state)
 {
     struct access_rig *rig = *state;
@@ -201,6 +212,7 @@ int main(void)
         TEST(a_certificate_outlasts_a_rotation),
         TEST(a_key_ends_only_when_it_is_deleted_or_disabled),
         TEST(a_user_rotates_its_own_passwords_and_no_key),
+        TEST(a_removal_does_not_open_default),
         TEST(keys_need_a_real_root_in_every_mode),
     };
 
