@@ -226,32 +226,38 @@ static bool are_all_foreign(const struct kv_session *session)
     return true;
 }
 
-/* Returns the id of the restored cluster that the client may change to (CL7), or 0. */
+/* Returns the id of the restored cluster that the client may change to (CL7), or 0. That cluster
+ * begins with one node, so the other endpoints may be down. One lost connection does not show that.
+ */
 static uint64_t find_replacement(const struct kv_session *session)
 {
-    if (!has_nothing_to_lose(session)) {
-        return 0;
-    }
-    for (unsigned i = 0; i < session->n_endpoints; i++) {
+    uint64_t id = 0;
+
+    for (unsigned i = 0; i < session->n_endpoints && has_nothing_to_lose(session); i++) {
         const struct kv_endpoint *endpoint = &session->endpoints[i];
 
-        if (!endpoint->learned && endpoint->restored_id != 0) {
-            return endpoint->restored_id;
+        if (!endpoint->has_failed ||
+            !(endpoint->learned || endpoint->is_foreign || endpoint->failures > 1)) {
+            return 0;
         }
+        id = id == 0 && endpoint->is_foreign && !endpoint->learned ? endpoint->restored_id : id;
     }
-    return 0;
+    return id;
 }
 
 void kv_session_end_foreign_streams(struct kv_session *session)
 {
     uint64_t newest, replacement;
 
-    if (session->current != KV_SESSION_NONE || session->submitting || !are_all_foreign(session)) {
+    if (session->current != KV_SESSION_NONE || session->submitting) {
+        return;
+    }
+    replacement = find_replacement(session);
+    if (replacement == 0 && !are_all_foreign(session)) {
         return;
     }
     newest = kv_session_spare_id(session);
     kv_session_forget_refusals(session);
-    replacement = find_replacement(session);
     if (replacement != 0) {
         change_cluster(session, replacement, "a restored cluster replaced the client's");
     }

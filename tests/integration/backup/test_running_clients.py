@@ -3,12 +3,13 @@
 import json
 import re
 import shutil
+import socket
 import subprocess
 
 import pytest
 
 from backups import Restored, run, save
-from kvcluster import KVCTL, KVD, PATIENCE_S, wait_until
+from kvcluster import HOST, KVCTL, KVD, PATIENCE_S, wait_until
 from kvctl_process import Staying
 from node_package import checkout
 from pythoncase import kvd
@@ -29,6 +30,14 @@ def restore_in_place(cluster, backup):
     out, _ = run(KVD, "restore", backup, "--data-dir", node.directory)
     node.node_id = int(re.search(r"--node-id (\d+)", out)[1])
     cluster.heal()
+
+
+@pytest.fixture
+def with_absent(cluster):
+    """The endpoints, and one of a node that is not added again yet."""
+    with socket.socket() as absent:
+        absent.bind((HOST, 0))
+        yield f"{cluster.endpoints()},{HOST}:{absent.getsockname()[1]}"
 
 
 def service(cluster, folder, *options):
@@ -162,12 +171,12 @@ def lose_all_volumes(cluster, folder, *commands):
     return backup
 
 
-def test_services_that_begin_at_the_empty_cluster_follow_the_restore(cluster, tmp_path):
+def test_services_that_begin_at_the_empty_cluster_follow_the_restore(cluster, with_absent, tmp_path):
     backup = lose_all_volumes(cluster, tmp_path)
     template, page = tmp_path / "template", tmp_path / "page"
     template.write_text('{{ key "app/host" | default "none" }}{{ range prefix "b/" }}{{ end }}')
     with (service(cluster, tmp_path, "--cache", tmp_path / "cache.json") as cached,
-          service(cluster, tmp_path) as plain,
+          service(cluster, tmp_path, "--endpoints", with_absent) as plain,
           Staying(cluster.endpoints(), tmp_path, "render", "--watch", template, page)):
         def wait_for(*values):
             wait_until(lambda: (cached.lines()[-1:], plain.lines()[-1:], page.read_text())
@@ -218,11 +227,11 @@ def test_clients_of_shards_outlast_the_empty_cluster(cluster, tmp_path):
         assert running.wait_lines(2) == ["saved", "later"]
 
 
-def test_python_clients_follow_the_restore_or_say_why_not(cluster, tmp_path):
-    def connect():
-        return kvd.Client(cluster.endpoints(), timeout=PATIENCE_S)
+def test_python_clients_follow_the_restore_or_say_why_not(cluster, with_absent, tmp_path):
+    def connect(endpoints=cluster.endpoints()):
+        return kvd.Client(endpoints, timeout=PATIENCE_S)
 
-    with connect() as old, connect() as new, connect() as writer:
+    with connect() as old, connect(with_absent) as new, connect() as writer:
         old.put("k", "v")
         backup = lose_all_volumes(cluster, tmp_path)
         assert new.get("app/host") is None and not list(new.range(kvd.prefix("app/")))
@@ -237,8 +246,8 @@ def test_python_clients_follow_the_restore_or_say_why_not(cluster, tmp_path):
 
 NODE_CLIENTS = """
 const { Client } = require(process.argv[1]);
-const [old, fresh, writer] = [0, 1, 2].map(
-  () => new Client(process.argv[2], { deadlineMs: 60000 }));
+const [old, fresh, writer] = [2, 3, 2].map(
+  (i) => new Client(process.argv[i], { deadlineMs: 60000 }));
 const told = require('readline').createInterface(process.stdin)[Symbol.asyncIterator]();
 async function reason(watch) {
   try {
@@ -263,9 +272,9 @@ async function reason(watch) {
 """
 
 
-def test_node_clients_follow_the_restore_or_say_why_not(cluster, tmp_path):
+def test_node_clients_follow_the_restore_or_say_why_not(cluster, with_absent, tmp_path):
     with subprocess.Popen(["timeout", str(4 * PATIENCE_S), "node", "-e", NODE_CLIENTS,
-                           checkout(tmp_path / "tree"), cluster.endpoints()],
+                           checkout(tmp_path / "tree"), cluster.endpoints(), with_absent],
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as program:
         assert program.stdout.readline() == "connected\n"
         backup = lose_all_volumes(cluster, tmp_path)

@@ -119,11 +119,15 @@ function describeForeign({ router }) {
 function endForeignStreams(session) {
   const { binding, router } = session;
   const isUseless = (e) => e.hasFailed && (e.isLearned || e.isForeign);
-  if (router.current || !router.endpoints.every(isUseless)) return;
+  if (router.current) return;
+  const restored =
+    binding.hasNothingToLose &&
+    router.endpoints.every((e) => isUseless(e) || (e.hasFailed && e.failures > 1)) &&
+    router.endpoints.find((e) => e.isForeign && e.restoredId && !e.isLearned);
+  if (!restored && !router.endpoints.every(isUseless)) return;
   router.forgetRefusals();
   let advice = 'restart this program to use it';
-  const restored = router.endpoints.find((e) => e.restoredId && !e.isLearned);
-  if (restored && binding.hasNothingToLose) {
+  if (restored) {
     Object.assign(router, { clusterId: restored.restoredId, knownRevision: -1n });
     leave(session, "a restored cluster replaced the client's");
     advice = 'this client now uses it';

@@ -129,21 +129,34 @@ def describe_foreign(session: Session) -> str:
     return next((f"{link.address}: {link.error}" for link in links if link.is_foreign), "")
 
 
+def _find_replacement(session: Session) -> int:
+    """Returns the id of the restored cluster that the session may change to (CL7), or 0."""
+    links = session.router.links
+    if not session.binding.has_nothing_to_lose() or not all(
+        link.has_failed and (link.learned or link.is_foreign or link.failures > 1) for link in links
+    ):
+        return 0
+    ids = (link.restored_id for link in links if link.is_foreign and not link.learned)
+    return next(filter(None, ids), 0)
+
+
 def end_foreign_streams(session: Session) -> None:
     """Ends watches and subscriptions if other clusters answer at all given endpoints.
 
     A session without data then changes to a restored one (CL7).
     """
     router = session.router
-    if router.current or not all(
+    if router.current:
+        return
+    replacement = _find_replacement(session)
+    if not replacement and not all(
         link.has_failed and (link.learned or link.is_foreign) for link in router.links
     ):
         return
     router.forget_refusals()
     advice = "restart this program to use it"
-    restored = [link.restored_id for link in router.links if link.restored_id and not link.learned]
-    if restored and session.binding.has_nothing_to_lose():
-        session.cluster_id, session.known_revision = restored[0], -1
+    if replacement:
+        session.cluster_id, session.known_revision = replacement, -1
         _leave(session, "a restored cluster replaced the client's")
         advice = "this client now uses it"
     why = f"another cluster answers at all endpoints ({advice})"
