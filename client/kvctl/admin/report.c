@@ -68,7 +68,7 @@ void kvctl_report_unrelated(struct kvctl *kvctl, const char *folder)
     if (kv_lineages_read(folder, &lineages, &error) == 0 && lineages.n > 1) {
         fprintf(kvctl->err,
                 "kvctl %s: warning: %s has backups of unrelated clusters. If this cluster has lost "
-                "its data, restore the other one:\n",
+                "its data, restore the other one. Else move the other one's backups away:\n",
                 command,
                 folder);
         kv_lineages_count(&lineages);

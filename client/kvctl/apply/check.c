@@ -1,11 +1,13 @@
 /* The checks of a file that need the state of the cluster. They come before the first change. */
 #include "client/kvctl/admin/admin.h"
 #include "client/kvctl/apply/apply.h"
+#include "client/kvctl/cli/login.h"
 #include "common/text/quote.h"
 #include "proto/bytes.h"
 #include "proto/gates.h"
 #include "server/offline/validate.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -93,6 +95,10 @@ static Kv__ConfigEntry *resolve_setting(struct kvctl_apply *apply,
                     "%s must be %s",
                     name,
                     kvctl_setting_forms(entry->unit, forms));
+        return NULL;
+    } else if (entry->value > 0 && strcmp(entry->unit, "ms") == 0 &&
+               isdigit(item->setting->text.data[item->setting->text.len - 1])) {
+        kvctl_wrong(&apply->document, item->line, "%s needs a unit, as in 500ms, 90s or 1h", name);
         return NULL;
     } else if (entry->value < entry->min || entry->value > entry->max) {
         kvctl_wrong(&apply->document,
@@ -199,8 +205,13 @@ check_section(struct kvctl_apply *apply, const struct kvctl_target *target, enum
                     n);
     }
     /* YAML that is cut off at the end of a line is still valid. */
-    if (n_pruned > 1 && 2 * n_pruned > present->n && !apply->kvctl->args.set[KVCTL_YES] &&
-        !kvctl_apply_is_dry(apply)) {
+    if (n_pruned > 1 && 2 * n_pruned > present->n && !apply->kvctl->args.set[KVCTL_YES]) {
+        if (kvctl_apply_is_dry(apply)) {
+            kvctl_shards_note(apply->shards,
+                              "a real run needs --yes: it deletes most of %s",
+                              kvctl_section_name(kind));
+            return;
+        }
         kvctl_wrong(&apply->document,
                     apply->sections[kind],
                     "--prune would delete %zu of the %zu entries of %s: if the file is complete, "
@@ -245,13 +256,27 @@ bool kvctl_can_administer(const Kv__User *user, bool has_password)
            (has_password || user->by_certificate || strcmp(user->name, KVCTL_DEFAULT_USER) == 0);
 }
 
-bool kvctl_will_administer(const struct kvctl_item *wanted, const struct kvctl_item *present)
+static bool will_have_password(const struct kvctl_item *wanted, const struct kvctl_item *present)
 {
     const struct kvctl_user_plan *plan = wanted->details;
 
-    return kvctl_can_administer(wanted->user,
-                                plan->names_passwords ? wanted->user->has_password
-                                                      : present && present->user->has_password);
+    return plan->names_passwords ? wanted->user->has_password
+                                 : present && present->user->has_password;
+}
+
+bool kvctl_will_administer(const struct kvctl_item *wanted, const struct kvctl_item *present)
+{
+    return kvctl_can_administer(wanted->user, will_have_password(wanted, present));
+}
+
+/* Without TLS, nothing shows that the nodes accept a certificate. */
+static bool is_usable_root(const struct kvctl_apply *apply, const Kv__User *user, bool has_password)
+{
+    const struct kvctl_login *login = apply->kvctl->login;
+    Kv__User usable = *user;
+
+    usable.by_certificate &= login->has_tls || login->local_dir;
+    return kvctl_can_administer(&usable, has_password);
 }
 
 static void check_root_stays(struct kvctl_apply *apply, const struct kvctl_target *target)
@@ -261,15 +286,18 @@ static void check_root_stays(struct kvctl_apply *apply, const struct kvctl_targe
     const struct kvctl_item *root = NULL, *entry;
 
     for (size_t i = 0; i < wanted->n; i++) {
-        if (kvctl_will_administer(&wanted->items[i],
-                                  kvctl_catalog_find(present, wanted->items[i].name))) {
+        const struct kvctl_item *item = &wanted->items[i];
+
+        if (is_usable_root(apply,
+                           item->user,
+                           will_have_password(item, kvctl_catalog_find(present, item->name)))) {
             return;
         }
     }
     for (size_t i = 0; i < present->n; i++) {
         const struct kvctl_item *item = &present->items[i];
 
-        if (kvctl_can_administer(item->user, item->user->has_password)) {
+        if (is_usable_root(apply, item->user, item->user->has_password)) {
             if (!kvctl_catalog_find(wanted, item->name) &&
                 !kvctl_apply_prunes(apply, KVCTL_COMMON_USERS, item)) {
                 return;
@@ -282,7 +310,7 @@ static void check_root_stays(struct kvctl_apply *apply, const struct kvctl_targe
         kvctl_wrong(&apply->document,
                     entry ? entry->line : apply->sections[KVCTL_COMMON_USERS],
                     "no user with the role root could log in afterwards: keep user %s as it is, or "
-                    "add another root with a password or certificate",
+                    "add another root. One with only a certificate counts if kvctl uses TLS",
                     root->user->name);
     }
 }
@@ -310,6 +338,27 @@ static void check_roles_of(struct kvctl_apply *apply,
     }
 }
 
+static void check_default(struct kvctl_apply *apply,
+                          const struct kvctl_target *target,
+                          const struct kvctl_item *item)
+{
+    const struct kvctl_user_plan *plan = item->details;
+    const struct kvctl_item *present =
+        kvctl_catalog_find(&target->present[KVCTL_COMMON_USERS], item->name);
+    const bool was_open = present && present->user->enabled && !present->user->has_password;
+
+    /* Else the output of --print could open another cluster to every client. */
+    if (!plan->names_passwords && !present) {
+        kvctl_wrong(&apply->document,
+                    item->line,
+                    "a new user default needs passwords; [] admits all clients without a login");
+    } else if (!was_open && item->user->enabled && !will_have_password(item, present)) {
+        kvctl_shards_note(apply->shards,
+                          "warning: default has no password in this file, so clients without a "
+                          "login get its rights");
+    }
+}
+
 static void check_user(struct kvctl_apply *apply,
                        const struct kvctl_target *target,
                        const struct kvctl_item *item)
@@ -329,14 +378,11 @@ static void check_user(struct kvctl_apply *apply,
         kvctl_wrong(&apply->document,
                     item->line,
                     "access keys need a login with the role root, also while users are off: add "
-                    "--user, which may name a root of this file");
+                    "--user, which may name a root of this file that has a password. Or apply the "
+                    "file without its keys first");
     }
-    /* Else the output of --print could open another cluster to every client. */
-    if (!plan->names_passwords && strcmp(user->name, KVCTL_DEFAULT_USER) == 0 &&
-        !kvctl_catalog_find(&target->present[KVCTL_COMMON_USERS], item->name)) {
-        kvctl_wrong(&apply->document,
-                    item->line,
-                    "a new user default needs passwords; [] admits all clients without a login");
+    if (strcmp(user->name, KVCTL_DEFAULT_USER) == 0) {
+        check_default(apply, target, item);
     }
 }
 

@@ -93,7 +93,8 @@ static int check_login(struct kvctl_apply *apply, struct kvctl_target *target)
     const struct kvctl_link *link = &apply->shards->links[target->shard];
 
     target->becomes_root = own && !target->is_root && kvctl_will_administer(own, present);
-    if (link->is_anonymous && (present || !target->becomes_root || !own->user->has_password)) {
+    if (link->is_anonymous && ((present && present->user->has_password) || !target->becomes_root ||
+                               !own->user->has_password)) {
         return kv_error_set(&apply->shards->error,
                             KV_UNAUTHENTICATED,
                             "wrong user or password: %.128s. On a new cluster, --user must name a "

@@ -188,7 +188,8 @@ def test_the_last_root_stays(secured, mode):
     a = secured
     a.kvctl("auth", mode)
     for users in ({}, {"root": {}}, {"root": {**ROOT, "enabled": False}},
-                  {"root": {**ROOT, "passwords": []}}, {"other": {"roles": ["root"]}}):
+                  {"root": {**ROOT, "passwords": []}}, {"other": {"roles": ["root"]}},
+                  {"root": {**ROOT, "passwords": [], "certificate": True}}):
         assert "no user with the role root could log in" in a.refuses({"users": users}, "--prune")
 
 
@@ -217,6 +218,21 @@ def test_a_wrong_login_changes_nothing_while_users_are_off(a):
     a.write({"users": {"root": {**ROOT, "passwords": secrets("two")}}})
     assert "UNAUTHENTICATED" in a.kvctl("apply", a.file, code=4).stderr
     assert a.logs_in("root", "root")
+
+
+def test_a_root_without_a_password_gets_its_first_one(a):
+    a.apply({"users": {"root": {"roles": ["root"]}}})
+    a.log_in()
+    document = {"users": {"root": {**ROOT, "access_keys": [key("key")]}}}
+    a.apply(document)
+    assert a.logs_in("root", "root") and a.is_applied(document)
+
+
+def test_it_warns_when_default_loses_its_password(secured):
+    secured.apply({"users": {"default": {"passwords": secrets("one")}}})
+    file = secured.write({"users": {"default": {"passwords": []}}})
+    for words, warns in (["--dry-run"], True), ([], True), ([], False):
+        assert ("without a login" in secured.kvctl("apply", file, *words).stderr) == warns
 
 
 def test_an_operator_applies_quotas_and_the_administrator_keys(secured, node):
@@ -303,6 +319,7 @@ MISTAKES = [
     ("protected:\n- cache:\n", 2, "quote one that ends with a colon"),
     (f"protected: [{'p' * 1025}]\n", 1, "the limit is 1024"),
     ("settings:\n  topic-limit: 7\n  history-ag: 1h\n", 3, "did you mean history-age?"),
+    ("settings:\n  history-age: 3600\n", 2, "needs a unit"),
     ("settings:\n  history-age: soon\n", 2, "must be 500ms"),
     ("settings:\n  value-limit: 1\n", 2, "is 1024 to"),
     ("settings:\n  voters: 4\n", 2, "odd"),
