@@ -171,7 +171,8 @@ def lose_all_volumes(cluster, folder, *commands):
     return backup
 
 
-def test_services_that_begin_at_the_empty_cluster_follow_the_restore(cluster, with_absent, tmp_path):
+def test_services_that_begin_at_the_empty_cluster_follow_the_restore(
+        cluster, with_absent, tmp_path):
     backup = lose_all_volumes(cluster, tmp_path)
     template, page = tmp_path / "template", tmp_path / "page"
     template.write_text('{{ key "app/host" | default "none" }}{{ range prefix "b/" }}{{ end }}')
