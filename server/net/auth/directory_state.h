@@ -14,7 +14,7 @@ struct kv_user_state {
     atomic_size_t references;
     /* Passwords that were correct, under the lock of struct kv_logins. */
     struct kv_remembered {
-        uint64_t identity; /* 0: none */
+        char verifier[KV_VERIFIER_BYTES_MAX + 1]; /* "": none */
         uint8_t hmac[KV_SHA256_BYTES];
     } remembered[KV_USER_PASSWORDS_MAX];
     struct kv_usage_state usage;

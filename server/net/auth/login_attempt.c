@@ -207,7 +207,6 @@ static int take_password(struct kv_login_attempt *attempt, int found)
 static int hash_new_passwords(struct kv_login_attempt *attempt)
 {
     struct kv_secrets known = attempt->stored;
-    struct kv_user_state *state = attempt->state;
     int found = 0;
 
     for (size_t i = 0; i < attempt->passwords->n; i++) {
@@ -215,16 +214,16 @@ static int hash_new_passwords(struct kv_login_attempt *attempt)
 
         found = one->verifier[0]
                     ? KV_UNAUTHENTICATED
-                    : kv_logins_verify(attempt->logins, state, &known, one->sha256, one->verifier);
+                    : kv_logins_verify(
+                          attempt->logins, attempt->state, &known, one->sha256, one->verifier);
         if (found >= 0) {
             memcpy(one->verifier, known.passwords[found].verifier, sizeof one->verifier);
         } else if (found != KV_UNAUTHENTICATED) {
             break;
         } else if (known.n_passwords == 0) {
-            /* The next passwords get the salt of this one, which has no identity to remember. */
+            /* The next passwords get the salt of this one. */
             memcpy(
                 known.passwords[known.n_passwords++].verifier, one->verifier, sizeof one->verifier);
-            state = NULL;
         }
     }
     kv_crypto_cleanse(&known, sizeof known);

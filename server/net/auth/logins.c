@@ -133,11 +133,12 @@ static bool sign(const struct kv_logins *logins, const uint8_t *sha256, uint8_t 
 
 static void remember(struct kv_logins *logins,
                      struct kv_remembered *place,
-                     uint64_t identity,
+                     const struct kv_secrets_password *stored,
                      const uint8_t sha256[KV_SHA256_BYTES])
 {
-    struct kv_remembered password = {.identity = identity};
+    struct kv_remembered password;
 
+    memcpy(password.verifier, stored->verifier, sizeof password.verifier);
     if (sign(logins, sha256, password.hmac)) {
         uv_mutex_lock(&logins->lock);
         *place = password;
@@ -162,7 +163,8 @@ int kv_logins_recall(struct kv_logins *logins,
         const bool is_same = kv_crypto_equal(remembered->hmac, hmac, sizeof hmac);
 
         for (size_t j = 0; j < secrets->n_passwords && is_same; j++) {
-            found = remembered->identity == secrets->passwords[j].identity ? (int)j : found;
+            found =
+                strcmp(remembered->verifier, secrets->passwords[j].verifier) == 0 ? (int)j : found;
         }
     }
     uv_mutex_unlock(&logins->lock);
@@ -180,7 +182,7 @@ int kv_logins_verify(struct kv_logins *logins,
     if (found < 0) {
         found = kv_password_find(sha256, secrets, ret_verifier);
         if (found >= 0 && state) {
-            remember(logins, &state->remembered[found], secrets->passwords[found].identity, sha256);
+            remember(logins, &state->remembered[found], &secrets->passwords[found], sha256);
         }
     }
     return found;

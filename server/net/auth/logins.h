@@ -35,7 +35,7 @@ int64_t kv_logins_time_ms(const struct kv_logins *logins);
 const uint8_t *kv_logins_admin_key(const struct kv_logins *logins);
 
 /* Finds a password among a user's secrets, and returns its place. A correct password is remembered
- * in `state`, as its HMAC by a key of this process, while its identity lasts. So only its first use
+ * in `state`, as its HMAC by a key of this process, while its verifier lasts. So only its first use
  * costs a hash. state: NULL for a user that does not exist. KV_UNAUTHENTICATED: it is not
  * remembered. */
 int kv_logins_recall(struct kv_logins *logins,

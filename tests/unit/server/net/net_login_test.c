@@ -193,7 +193,7 @@ static void a_verifier_is_argon2id_with_the_salt_of_its_user(void **state)
     assert_int_equal(kv_password_find(second, &secrets, verifier), 1);
 }
 
-static void a_password_is_remembered_for_one_identity(void **state)
+static void a_password_is_remembered_for_one_verifier(void **state)
 {
     struct rig *rig = *state;
     struct kv_user_state *user = find(rig, "root")->state;
@@ -206,6 +206,10 @@ static void a_password_is_remembered_for_one_identity(void **state)
     assert_int_equal(kv_logins_recall(rig->logins, user, &secrets, first), 0);
     assert_int_equal(kv_logins_recall(rig->logins, user, &secrets, second), 1);
     assert_int_equal(kv_logins_recall(rig->logins, user, &secrets, wrong), KV_UNAUTHENTICATED);
+
+    /* After a logout, no client waits for a hash. */
+    secrets.passwords[1].identity = 9;
+    assert_int_equal(kv_logins_recall(rig->logins, user, &secrets, second), 1);
 
     /* The first password goes, and the second takes its place. */
     secrets.passwords[0] = secrets.passwords[--secrets.n_passwords];
@@ -245,7 +249,7 @@ int main(void)
         TEST(a_key_has_the_quota_of_its_longest_prefix),
         TEST(each_digit_of_a_token_counts),
         TEST(a_verifier_is_argon2id_with_the_salt_of_its_user),
-        TEST(a_password_is_remembered_for_one_identity),
+        TEST(a_password_is_remembered_for_one_verifier),
         TEST(one_host_gets_half_of_a_queue),
     };
 
