@@ -3,6 +3,7 @@
 #include "client/kvctl/shards/shards.h"
 #include "client/lib/blocking.h"
 #include "common/format.h"
+#include "common/math/min_max.h"
 #include "server/backups/folder.h"
 
 #include <inttypes.h>
@@ -18,8 +19,9 @@ enum {
     /* The mover and the controller ask again by themselves. */
     STATE_DEADLINE_MS = 1000,
     STEP_DEADLINE_MS = 3000,
-    /* Posted requests of a link. Each may cost the node two hashes, which must fit the timeout. */
-    POSTED_MAX = 16,
+    POSTED_MAX = 16, /* requests of a link */
+    /* A posted request waits for those before it. Each may cost a busy node two slow hashes. */
+    POSTED_WAIT_MS = 2000,
     PROGRESS_MS = 2000,
     NS_PER_MS = 1000000,
 };
@@ -251,7 +253,7 @@ int kvctl_shards_post(struct kvctl_shards *shards,
                       kv_async_fn fn,
                       void *arg)
 {
-    const struct kv_call_options options = repeatable_options(shards->kvctl);
+    struct kv_call_options options = repeatable_options(shards->kvctl);
     struct kvctl_link *link = &shards->links[shard];
     int status = wait_for_answers(shards, link, POSTED_MAX - 1);
 
@@ -262,6 +264,8 @@ int kvctl_shards_post(struct kvctl_shards *shards,
     if (status != 0) {
         return status;
     }
+    options.deadline_ms = (unsigned)kv_min_u64(
+        options.deadline_ms + kv_async_pending(link->async) * POSTED_WAIT_MS, KV_DEADLINE_MAX_MS);
     status = kv_async_call(link->async, request, &options, fn, arg, NULL);
     return status ? kv_error_set(&shards->error, status, "the request cannot be sent") : 0;
 }
