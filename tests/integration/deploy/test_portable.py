@@ -140,10 +140,12 @@ def units(host, tmp_path):
     (tmp_path / "kvd.yaml").write_text(
         f"data-dir: {tmp_path}/data\nclient-listen: {HOST}:{client}\npeer-listen: {HOST}:{peer}\n"
         "http-listen: ''\nredis-listen: ''\nnet-threads: 2\nwal-segment-size: 20MiB\n")
-    for name in "backup.conf", "shard-controller.conf":
+    for name in "backup.conf", "shard-controller.conf", "standby.conf":
         (tmp_path / name).write_text(f"KVCTL_ENDPOINTS=localhost:{client}\n"
                                      f"KVD_BACKUP_DIR={tmp_path}\n")
-    places = {"/opt/kvd": host.folder, "/etc/kvd": tmp_path}
+    (tmp_path / "standby").mkdir()
+    places = {"/opt/kvd": host.folder, "/etc/kvd": tmp_path,
+              "/var/lib/kvd-standby": tmp_path / "standby"}
     return {path.name: systemd_239.Unit(path, places, tmp_path / f"{path.name}.log")
             for path in host.folder.glob("lib/systemd/system/*")}
 
@@ -166,8 +168,8 @@ def test_the_units_run_under_the_system_calls_of_systemd_239(host, units, tmp_pa
         wait_until(lambda: process.poll() is not None or text in unit.log.read_text(), text)
         assert process.poll() is None, unit.log.read_text()
 
-    node, controller, backup = (units[f"kvd{name}.service"]
-                                for name in ("", "-shard-controller", "-backup"))
+    node, controller, backup, standby = (
+        units[f"kvd{name}.service"] for name in ("", "-shard-controller", "-backup", "-standby"))
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         manager.bind(str(tmp_path / "notify"))
         manager.settimeout(PATIENCE_S)
@@ -176,6 +178,10 @@ def test_the_units_run_under_the_system_calls_of_systemd_239(host, units, tmp_pa
             while b"READY=1" not in manager.recv(4096):
                 pass
             process.send_signal(signal.SIGHUP)
+            with standby.running() as other:
+                wait_until(lambda: other.poll() is not None or list(tmp_path.glob("standby/*.log")),
+                           "the standby follows")
+                assert other.poll() is None, standby.log.read_text()
             for words in "put greeting hello", "snapshot take", "shard init", "shard on":
                 kvctl(*words.split())
             with controller.running() as other:
