@@ -40,8 +40,8 @@ def test_changes_that_shard_1_has_missed(tmp_path):
         assert sorted(told) == sorted(f"shard 2, {undone}" for _, _, undone in cases)
         for _, change, _ in cases:
             ok(shards, "--shard=1", *change.split())
-        # Each shard has salted the new password by itself.
-        assert fails(0, shards, "shard", "sync") == "shard 2, users: change ann\n"
+        # Each shard has hashed the new password by itself, with the salt of the former one.
+        assert fails(0, shards, "shard", "sync") == ""
         assert column(shards, "differs") == [[], []] and "gone" not in ok(shards[2], "user", "list")
 
 
