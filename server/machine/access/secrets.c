@@ -104,8 +104,8 @@ int kv_secrets_validate(const Kv__UserSet *set, struct kv_error *ret_error)
 
 /* ---------------------------------------------------------------- changes */
 
-static const struct kv_secrets_password *find_password(const struct kv_secrets *secrets,
-                                                       const char *verifier)
+const struct kv_secrets_password *kv_secrets_find_password(const struct kv_secrets *secrets,
+                                                           const char *verifier)
 {
     for (size_t i = 0; i < secrets->n_passwords; i++) {
         if (strcmp(secrets->passwords[i].verifier, verifier) == 0) {
@@ -133,7 +133,7 @@ static int add_password(struct kv_secrets *secrets,
 {
     struct kv_secrets_password *password = &secrets->passwords[secrets->n_passwords];
 
-    if (find_password(secrets, verifier)) {
+    if (kv_secrets_find_password(secrets, verifier)) {
         return 0;
     }
     if (secrets->n_passwords == KV_USER_PASSWORDS_MAX) {
@@ -201,7 +201,7 @@ static int change_passwords(const struct kv_secrets *former,
     int status = 0;
 
     for (size_t i = 0; i < set->n_remove_passwords; i++) {
-        if (!find_password(former, set->remove_passwords[i]->verifier)) {
+        if (!kv_secrets_find_password(former, set->remove_passwords[i]->verifier)) {
             return kv_error_set(ret_error, KV_NOT_FOUND, KV_NO_SUCH_PASSWORD_TEXT);
         }
     }

@@ -35,7 +35,9 @@ int kv_secrets_change(const struct kv_secrets *former,
                       struct kv_secrets *ret_secrets,
                       Kv__UserSetResult *counts,
                       struct kv_error *ret_error) KV_MUST_CHECK;
-/* Returns NULL when no key has this id. */
+/* These return NULL when there is none. */
+const struct kv_secrets_password *kv_secrets_find_password(const struct kv_secrets *secrets,
+                                                           const char *verifier);
 const struct kv_secrets_key *kv_secrets_find_key(const struct kv_secrets *secrets,
                                                  struct kv_slice id);
 

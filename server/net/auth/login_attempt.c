@@ -30,7 +30,7 @@ struct kv_login_attempt {
     struct kv_user_state *state;        /* held; may be NULL */
     struct kv_secrets stored;           /* of that user */
     struct kv_new_passwords *passwords; /* owned; NULL for a login */
-    int status;
+    int status; /* after the hash of a login: as kv_logins_verify() returns it */
     struct kv_crypto_job job;
     bool is_hashing;
     uint64_t due_ms;
@@ -197,11 +197,20 @@ static void conclude(struct kv_login_attempt *attempt, int status)
 
 /* ---------------------------------------------------------------- the password thread */
 
-/* found: the place of the attempt's password, or an error. */
+/* found: the place of the attempt's password among `stored`, or an error. The user may have changed
+ * during the hash. A logout only gives the password another identity. */
 static int take_password(struct kv_login_attempt *attempt, int found)
 {
-    attempt->identity = found < 0 ? 0 : attempt->stored.passwords[found].identity;
-    return found < 0 ? found : 0;
+    const struct kv_directory_user *user =
+        kv_directory_find(attempt->conn->thread->login.directory, kv_slice_str(attempt->name));
+    const struct kv_secrets_password *password = NULL;
+
+    if (found >= 0 && user && user->enabled) {
+        password =
+            kv_secrets_find_password(&user->secrets, attempt->stored.passwords[found].verifier);
+    }
+    attempt->identity = password ? password->identity : 0;
+    return password ? 0 : found < 0 ? found : KV_UNAUTHENTICATED;
 }
 
 static int hash_new_passwords(struct kv_login_attempt *attempt)
@@ -240,17 +249,14 @@ static void run_hash(struct kv_crypto_job *job)
         return;
     }
     /* The connections of a pool log in together: the first one pays for all. */
-    attempt->status = take_password(
-        attempt,
-        kv_logins_verify(
-            attempt->logins, attempt->state, &attempt->stored, attempt->secret, unused));
+    attempt->status = kv_logins_verify(
+        attempt->logins, attempt->state, &attempt->stored, attempt->secret, unused);
     kv_crypto_cleanse(unused, sizeof unused);
 }
 
 static void on_hashed(struct kv_crypto_job *job)
 {
     struct kv_login_attempt *attempt = job->arg;
-    int status = attempt->status;
 
     attempt->is_hashing = false;
     if (!attempt->conn) {
@@ -258,11 +264,9 @@ static void on_hashed(struct kv_crypto_job *job)
         return;
     }
     kv_login_refresh(attempt->conn->thread);
-    if (status == 0 && attempt->queue == KV_QUEUE_LOGINS &&
-        !kv_directory_identify(attempt->conn->thread->login.directory, attempt->identity)) {
-        status = KV_UNAUTHENTICATED;
-    }
-    conclude(attempt, status);
+    conclude(attempt,
+             attempt->queue == KV_QUEUE_LOGINS ? take_password(attempt, attempt->status)
+                                               : attempt->status);
 }
 
 /* KV_BUSY. */
