@@ -224,6 +224,21 @@ def test_wrong_logins_get_one_late_answer(rig):
     assert client.receive(REPLY).who_am_i.user.name == "ada"
 
 
+@pytest.mark.parametrize("fields, code", [({"logout": True}, "OK"),
+                                          ({"no_password": True}, "UNAUTHENTICATED")])
+def test_a_change_during_the_hash_refuses_only_a_password_that_is_gone(rig, fields, code):
+    name = f"during-{code}"
+    add_user(rig.root, name, password=b"right")
+    guesses = [Trying(rig.leader, user=name, password=b"%d" % i) for i in range(40)]
+    right = Trying(rig.leader, user=name, password=b"right")
+    ok(rig.root.call(who_am_i=kv.WhoAmI()))
+    ok(rig.root.call(user_set=kv.UserSet(name=name, **fields)))
+    outcome = right.outcome()[0]
+    # On a slow disk the hash may end before the change.
+    assert outcome == code or (outcome, who(right)) == ("OK", "UNAUTHENTICATED")
+    assert {guess.outcome()[0] for guess in guesses} == {"UNAUTHENTICATED"}
+
+
 @pytest.mark.parametrize(
     "login",
     [
@@ -460,18 +475,3 @@ def test_a_node_without_a_leader_goes_by_its_own_state(rig):
     assert rig.node.user("lone", b"pw").get(b"lone/k", serializable=True).get.kv.value == b"v"
     assert rig.node.http("/ready") == (503, "not ready\n")
     assert unknown.outcome()[0] == "NO_LEADER"
-
-
-@pytest.mark.parametrize("fields, code", [({"logout": True}, "OK"),
-                                          ({"no_password": True}, "UNAUTHENTICATED")])
-def test_a_change_during_the_hash_refuses_only_a_password_that_is_gone(rig, fields, code):
-    name = f"during-{code}"
-    add_user(rig.root, name, password=b"right")
-    guesses = [Trying(rig.leader, user=name, password=b"%d" % i) for i in range(40)]
-    right = Trying(rig.leader, user=name, password=b"right")
-    ok(rig.root.call(who_am_i=kv.WhoAmI()))
-    ok(rig.root.call(user_set=kv.UserSet(name=name, **fields)))
-    outcome = right.outcome()[0]
-    # On a slow disk the hash may end before the change.
-    assert outcome == code or (outcome, who(right)) == ("OK", "UNAUTHENTICATED")
-    assert {guess.outcome()[0] for guess in guesses} == {"UNAUTHENTICATED"}
