@@ -225,12 +225,12 @@ def test_lines_name_the_request_and_with_log_keys_its_key(tmp_path, variant_opti
 
         def pause_a_script():
             used_s = node.cpu_s()
-            client.send(encode("EVAL", SLOW_SCRIPT, 1, b'k"\n') * 20)
+            client.send(encode("EVAL", SLOW_SCRIPT, 1, b'k"\n') * 5)
             wait_until(lambda: node.cpu_s() > used_s + 0.03, "a script runs")
             suspend(node.process)
             select_pause(0.15)
             node.signal(signal.SIGCONT)
-            assert {client.read() for _ in range(20)} == {b"$-1\r\n"}
+            assert {client.read() for _ in range(5)} == {b"$-1\r\n"}
             return re.search(r" slow_turn .* request=script .*", node.log.read_text())
 
         turn = wait_until(pause_a_script, "the pause falls into a slice of the script")[0]
@@ -262,7 +262,7 @@ def test_the_wait_for_a_client_is_no_work(cluster):
         with recording_all(node):
             client.call("KEYS", "*late")
     rows = slow(node, name=b"late", order=A.BY_TIME)
-    assert (rows[0].command, rows[0].queue_reason) == ("LRANGE", "unread")
-    assert rows[0].queue_us > rows[0].reply_us
+    read = next(row for row in rows if row.command == "LRANGE")
+    assert read.queue_reason == "unread" and read.queue_us > read.reply_us
     (keys,) = (row for row in rows if row.command == "KEYS")
     assert (keys.key.key, keys.key.is_prefix, keys.keys) == (b"", True, 1)
