@@ -131,19 +131,28 @@ static bool sign(const struct kv_logins *logins, const uint8_t *sha256, uint8_t 
                           ret_hmac) == 0;
 }
 
+/* Replaces the entry of a password that the user no longer has. The places of `secrets` do not
+ * tell which one that is, because a removal moves the other password. */
 static void remember(struct kv_logins *logins,
-                     struct kv_remembered *place,
-                     const struct kv_secrets_password *stored,
+                     struct kv_user_state *state,
+                     const struct kv_secrets *secrets,
+                     int found,
                      const uint8_t sha256[KV_SHA256_BYTES])
 {
     struct kv_remembered password;
 
-    memcpy(password.verifier, stored->verifier, sizeof password.verifier);
-    if (sign(logins, sha256, password.hmac)) {
-        uv_mutex_lock(&logins->lock);
-        *place = password;
-        uv_mutex_unlock(&logins->lock);
+    memcpy(password.verifier, secrets->passwords[found].verifier, sizeof password.verifier);
+    if (!sign(logins, sha256, password.hmac)) {
+        return;
     }
+    uv_mutex_lock(&logins->lock);
+    for (size_t i = 0; i < KV_USER_PASSWORDS_MAX; i++) {
+        if (!kv_secrets_find_password(secrets, state->remembered[i].verifier)) {
+            state->remembered[i] = password;
+            break;
+        }
+    }
+    uv_mutex_unlock(&logins->lock);
 }
 
 int kv_logins_recall(struct kv_logins *logins,
@@ -182,7 +191,7 @@ int kv_logins_verify(struct kv_logins *logins,
     if (found < 0) {
         found = kv_password_find(sha256, secrets, ret_verifier);
         if (found >= 0 && state) {
-            remember(logins, &state->remembered[found], &secrets->passwords[found], sha256);
+            remember(logins, state, secrets, found, sha256);
         }
     }
     return found;

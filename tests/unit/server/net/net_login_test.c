@@ -217,6 +217,30 @@ static void a_password_is_remembered_for_one_verifier(void **state)
     assert_int_equal(kv_logins_recall(rig->logins, user, &secrets, second), 0);
 }
 
+/* A password that is forgotten waits for its hash behind the clients that have a wrong one. */
+static void a_password_in_use_is_never_forgotten_for_another(void **state)
+{
+    struct rig *rig = *state;
+    struct kv_user_state *user = find(rig, "root")->state;
+    struct kv_secrets secrets = {.n_passwords = 1};
+    char verifier[KV_VERIFIER_BYTES_MAX + 1];
+    uint8_t passwords[2][KV_SHA256_BYTES] = {};
+
+    assert_int_equal(kv_password_hash(passwords[0], secrets.passwords[0].verifier), 0);
+    assert_int_equal(kv_logins_verify(rig->logins, user, &secrets, passwords[0], verifier), 0);
+    for (uint8_t rotation = 1; rotation <= 4; rotation++) {
+        passwords[1][0] = rotation;
+        assert_int_equal(kv_password_hash(passwords[1], secrets.passwords[1].verifier), 0);
+        secrets.n_passwords = 2;
+        assert_int_equal(kv_logins_verify(rig->logins, user, &secrets, passwords[1], verifier), 1);
+        assert_int_equal(kv_logins_recall(rig->logins, user, &secrets, passwords[0]), 0);
+        assert_int_equal(kv_logins_recall(rig->logins, user, &secrets, passwords[1]), 1);
+
+        secrets.passwords[0] = secrets.passwords[--secrets.n_passwords];
+        passwords[0][0] = rotation;
+    }
+}
+
 static void one_host_gets_half_of_a_queue(void **state)
 {
     static const char *const hosts[] = {"10.0.0.1", "[::1]"};
@@ -250,6 +274,7 @@ int main(void)
         TEST(each_digit_of_a_token_counts),
         TEST(a_verifier_is_argon2id_with_the_salt_of_its_user),
         TEST(a_password_is_remembered_for_one_verifier),
+        TEST(a_password_in_use_is_never_forgotten_for_another),
         TEST(one_host_gets_half_of_a_queue),
     };
 
