@@ -31,9 +31,15 @@ async function main() {
   io.on('error', ignore);
   repeat('ioredis', (key) => io.incr(key));
 
-  const cache = memjs.Client.create(ENDPOINT, { ...login, retries: 1, timeout: 30, conntimeout: 30,
-    logger: { log: ignore } });
-  repeat('memjs', (key) => cache.set(key, 'value', {}));
+  const openCache = () => memjs.Client.create(ENDPOINT, { ...login, retries: 1, timeout: 30,
+    conntimeout: 30, logger: { log: ignore } });
+  let cache = openCache();
+  // As docs/guide/memcached.md says: memjs never ends a call on a connection that a server closes.
+  repeat('memjs', (key) => cache.set(key, 'value', {}).catch((error) => {
+    cache.close();
+    cache = openCache();
+    throw error;
+  }));
 
   const client = SHARDED
     ? redis.createCluster({ rootNodes: [{ socket }], defaults: login })
