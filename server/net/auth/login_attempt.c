@@ -239,6 +239,11 @@ static int hash_new_passwords(struct kv_login_attempt *attempt)
     return found >= 0 || found == KV_UNAUTHENTICATED ? 0 : found;
 }
 
+static bool was_refused(const struct kv_login_attempt *attempt)
+{
+    return kv_logins_was_refused(attempt->logins, attempt->name, &attempt->stored, attempt->secret);
+}
+
 static void run_hash(struct kv_crypto_job *job)
 {
     struct kv_login_attempt *attempt = job->arg;
@@ -249,9 +254,16 @@ static void run_hash(struct kv_crypto_job *job)
         return;
     }
     /* The connections of a pool log in together: the first one pays for all. */
+    if (was_refused(attempt)) {
+        attempt->status = KV_UNAUTHENTICATED;
+        return;
+    }
     attempt->status = kv_logins_verify(
         attempt->logins, attempt->state, &attempt->stored, attempt->secret, unused);
     kv_crypto_cleanse(unused, sizeof unused);
+    if (attempt->status == KV_UNAUTHENTICATED) {
+        kv_logins_note_refusal(attempt->logins, attempt->name, &attempt->stored, attempt->secret);
+    }
 }
 
 static void on_hashed(struct kv_crypto_job *job)
@@ -312,6 +324,8 @@ static void check_password(struct kv_login_attempt *attempt, const struct kv_dir
     found = kv_logins_recall(attempt->logins, attempt->state, &attempt->stored, attempt->secret);
     if (take_password(attempt, found) == 0) {
         conclude(attempt, 0);
+    } else if (was_refused(attempt)) {
+        conclude(attempt, KV_UNAUTHENTICATED);
     } else if (submit_hash(attempt) != 0) {
         conclude(attempt, KV_BUSY);
     }

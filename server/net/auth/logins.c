@@ -1,5 +1,6 @@
 #include "server/net/auth/logins.h"
 
+#include "common/format.h"
 #include "common/text/open_to.h"
 #include "raft/io/crypto_pool.h"
 #include "server/net/auth/password.h"
@@ -8,6 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <uv.h>
+
+enum { REFUSALS = 1024 };
 
 struct kv_logins {
     uint8_t admin_key[KV_ADMIN_KEY_BYTES];
@@ -21,6 +24,8 @@ struct kv_logins {
     struct kv_crypto_pool *pool;
     /* The host of each place; "": the place is free. */
     char hosts[KV_LOGINS_QUEUES][KV_LOGINS_WAITING_MAX][KV_SOCKET_ADDRESS_TEXT_BYTES];
+    /* The HMACs of refused logins. The first bytes of each choose its entry. */
+    uint8_t refusals[REFUSALS][KV_SHA256_BYTES];
 };
 
 static int64_t monotonic_ms(void)
@@ -124,10 +129,10 @@ const uint8_t *kv_logins_admin_key(const struct kv_logins *logins)
     return logins->admin_key;
 }
 
-static bool sign(const struct kv_logins *logins, const uint8_t *sha256, uint8_t *ret_hmac)
+static bool sign(const struct kv_logins *logins, const void *bytes, size_t size, uint8_t *ret_hmac)
 {
     return kv_crypto_hmac(kv_slice_of(logins->process_key, sizeof logins->process_key),
-                          kv_slice_of(sha256, KV_SHA256_BYTES),
+                          kv_slice_of(bytes, size),
                           ret_hmac) == 0;
 }
 
@@ -142,7 +147,7 @@ static void remember(struct kv_logins *logins,
     struct kv_remembered password;
 
     memcpy(password.verifier, secrets->passwords[found].verifier, sizeof password.verifier);
-    if (!sign(logins, sha256, password.hmac)) {
+    if (!sign(logins, sha256, KV_SHA256_BYTES, password.hmac)) {
         return;
     }
     uv_mutex_lock(&logins->lock);
@@ -163,7 +168,7 @@ int kv_logins_recall(struct kv_logins *logins,
     uint8_t hmac[KV_SHA256_BYTES];
     int found = KV_UNAUTHENTICATED;
 
-    if (!sign(logins, sha256, hmac) || !state) {
+    if (!sign(logins, sha256, KV_SHA256_BYTES, hmac) || !state) {
         return found;
     }
     uv_mutex_lock(&logins->lock);
@@ -195,6 +200,63 @@ int kv_logins_verify(struct kv_logins *logins,
         }
     }
     return found;
+}
+
+/* Returns the entry of `refusals` for this login; NULL: its HMAC failed. The verifiers are part of
+ * it, so a refusal does not outlive a change of the passwords. The name is part of it, so unknown
+ * names do not share refusals, which would tell them from users. */
+static uint8_t *find_refusal(struct kv_logins *logins,
+                             const char *name,
+                             const struct kv_secrets *secrets,
+                             const uint8_t sha256[KV_SHA256_BYTES],
+                             uint8_t ret_hmac[KV_SHA256_BYTES])
+{
+    struct {
+        char name[KV_USER_NAME_BYTES_MAX + 1];
+        char verifiers[KV_USER_PASSWORDS_MAX][KV_VERIFIER_BYTES_MAX + 1];
+        uint8_t sha256[KV_SHA256_BYTES];
+    } login = {};
+    bool is_signed;
+
+    kv_format(login.name, sizeof login.name, "%s", name);
+    for (size_t i = 0; i < secrets->n_passwords; i++) {
+        kv_format(
+            login.verifiers[i], sizeof login.verifiers[i], "%s", secrets->passwords[i].verifier);
+    }
+    memcpy(login.sha256, sha256, sizeof login.sha256);
+    is_signed = sign(logins, &login, sizeof login, ret_hmac);
+    kv_crypto_cleanse(&login, sizeof login);
+    return is_signed ? logins->refusals[(ret_hmac[0] << 8 | ret_hmac[1]) % REFUSALS] : nullptr;
+}
+
+void kv_logins_note_refusal(struct kv_logins *logins,
+                            const char *name,
+                            const struct kv_secrets *secrets,
+                            const uint8_t sha256[KV_SHA256_BYTES])
+{
+    uint8_t hmac[KV_SHA256_BYTES];
+    uint8_t *entry = find_refusal(logins, name, secrets, sha256, hmac);
+
+    if (entry) {
+        uv_mutex_lock(&logins->lock);
+        memcpy(entry, hmac, sizeof hmac);
+        uv_mutex_unlock(&logins->lock);
+    }
+}
+
+bool kv_logins_was_refused(struct kv_logins *logins,
+                           const char *name,
+                           const struct kv_secrets *secrets,
+                           const uint8_t sha256[KV_SHA256_BYTES])
+{
+    uint8_t hmac[KV_SHA256_BYTES];
+    const uint8_t *entry = find_refusal(logins, name, secrets, sha256, hmac);
+    bool was_refused;
+
+    uv_mutex_lock(&logins->lock);
+    was_refused = entry && kv_crypto_equal(entry, hmac, sizeof hmac);
+    uv_mutex_unlock(&logins->lock);
+    return was_refused;
 }
 
 int kv_logins_enter(struct kv_logins *logins, enum kv_logins_queue queue, const char *address)

@@ -51,6 +51,17 @@ int kv_logins_verify(struct kv_logins *logins,
                      const uint8_t sha256[KV_SHA256_BYTES],
                      char ret_verifier[KV_VERIFIER_BYTES_MAX + 1]) KV_MUST_CHECK;
 
+/* Remembers that a password is none of these secrets of this name, which need not be a user's. So
+ * clients that repeat a removed password cost one hash together. Later refusals may displace it. */
+void kv_logins_note_refusal(struct kv_logins *logins,
+                            const char *name,
+                            const struct kv_secrets *secrets,
+                            const uint8_t sha256[KV_SHA256_BYTES]);
+bool kv_logins_was_refused(struct kv_logins *logins,
+                           const char *name,
+                           const struct kv_secrets *secrets,
+                           const uint8_t sha256[KV_SHA256_BYTES]);
+
 /* Each queue has KV_LOGINS_WAITING_MAX places, of which one host gets half. */
 enum kv_logins_queue { KV_QUEUE_LOGINS, KV_QUEUE_NEW_PASSWORDS, KV_LOGINS_QUEUES };
 /* address: HOST:PORT. Returns the place, or KV_BUSY. */

@@ -344,6 +344,35 @@ def test_guessing_keeps_nobody_out(rig):
     }
 
 
+@pytest.mark.parametrize("name", ["rotated", "never-added"])
+def test_clients_that_repeat_a_wrong_password_take_no_place(rig, name):
+    add_user(rig.root, f"beside-{name}", password=b"pw")
+    if name == "rotated":
+        add_user(rig.root, name, password=b"new")
+    assert Trying(rig.node, user=name, password=b"old").outcome() == ("UNAUTHENTICATED", WRONG)
+    with stopped(rig.node):
+        stale = [Trying(rig.node, user=name, password=b"old") for _ in range(200)]
+        other = Trying(rig.node, user=f"beside-{name}", password=b"pw")
+        began = time.monotonic()
+    select.select([each.socket for each in stale], [], [], PATIENCE_S)
+    assert time.monotonic() - began > 0.9
+    assert other.outcome()[0] == "OK"
+    assert {each.outcome() for each in stale} == {("UNAUTHENTICATED", WRONG)}
+
+
+def test_a_refused_password_works_as_soon_as_it_is_right(rig):
+    def outcome():
+        return Trying(rig.node, user="late", password=b"pw").outcome()[0]
+
+    assert outcome() == "UNAUTHENTICATED"
+    add_user(rig.root, "late", password=b"other")
+    assert outcome() == "UNAUTHENTICATED"
+    ok(rig.root.call(user_set=kv.UserSet(name="late", password=b"pw", enabled=False)))
+    assert outcome() == "UNAUTHENTICATED"
+    ok(rig.root.call(user_set=kv.UserSet(name="late", enabled=True)))
+    assert outcome() == "OK"
+
+
 # ---- certificates and admin.key
 
 
