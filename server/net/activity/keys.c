@@ -9,16 +9,21 @@
 
 /* ---------------------------------------------------------------- the walk */
 
+/* A walk reads about so many operations. Each one may miss the cache, and a MULTI can have a
+ * million, which would take 300 ms of one turn. */
+enum { OPERATIONS_MAX = 2048 };
+
 struct walk {
     void (*fn)(void *arg, const struct kv_named_key *named);
     void *arg;
     size_t n;
+    size_t times; /* the number of operations that the present one represents */
 };
 
 static void visit(struct walk *walk, const struct kv_named_key *named)
 {
-    walk->n++;
-    if (walk->fn) {
+    walk->n += walk->times;
+    for (size_t i = 0; walk->fn && i < walk->times; i++) {
         walk->fn(walk->arg, named);
     }
 }
@@ -93,20 +98,25 @@ static void walk_script(struct walk *walk, const Kv__Request *request)
     }
 }
 
-/* Validation has bounded the depth of transactions. */
-static void walk_request(struct walk *walk, const Kv__Request *request)
+/* Validation has bounded the depth of transactions. budget: operations to read, at least 1. */
+static void walk_request(struct walk *walk, const Kv__Request *request, size_t budget)
 {
     const Kv__Request__CommandCase command = request->command_case;
-    const size_t n_before = walk->n;
+    const size_t n = command == KV__REQUEST__COMMAND_TXN ? request->txn->n_then : 0;
+    /* An odd step meets both commands of a repeated pair. */
+    const size_t step = n > budget ? ((n + budget - 1) / budget) | 1 : 1;
+    const size_t n_before = walk->n, times = walk->times;
 
     if (command == KV__REQUEST__COMMAND_SCRIPT || command == KV__REQUEST__COMMAND_SCRIPT_READ) {
         walk_script(walk, request);
         return;
     }
-    for (size_t i = 0; command == KV__REQUEST__COMMAND_TXN && i < request->txn->n_then; i++) {
-        walk_request(walk, request->txn->then[i]);
+    for (size_t i = 0; i < n; i += step) {
+        walk->times = times * kv_min_size(step, n - i);
+        walk_request(walk, request->txn->then[i], kv_max_size(budget / n, 1));
     }
-    if (walk->n == n_before) {
+    walk->times = times;
+    if (walk->n == n_before && step == 1) {
         (void)kv_command_needs(request, visit_need, walk);
     }
 }
@@ -115,9 +125,9 @@ size_t kv_named_keys_walk(const Kv__Request *request,
                           void (*fn)(void *arg, const struct kv_named_key *named),
                           void *arg)
 {
-    struct walk walk = {.fn = fn, .arg = arg};
+    struct walk walk = {.fn = fn, .arg = arg, .times = 1};
 
-    walk_request(&walk, request);
+    walk_request(&walk, request, OPERATIONS_MAX);
     return walk.n;
 }
 

@@ -16,7 +16,8 @@ struct kv_named_key {
 
 /* Calls fn for each name of a valid request, and returns their number. fn may be NULL, and borrows
  * the name. A key that a transaction only compares is a guard, such as the definition of a table.
- * It counts only if the transaction has no other key. */
+ * It counts only if the transaction has no other key. A very long transaction is sampled: the names
+ * of an operation are then repeated in the place of those of its neighbours. */
 size_t kv_named_keys_walk(const Kv__Request *request,
                           void (*fn)(void *arg, const struct kv_named_key *named),
                           void *arg);

@@ -1,6 +1,7 @@
 /* The bounds of the logs of requests, and what the sketch of hot keys keeps. */
 #include "common/budget.h"
 #include "server/net/activity/activity.h"
+#include "server/net/activity/keys.h"
 #include "server/net/activity/sketch.h"
 
 #include <setjmp.h>
@@ -125,6 +126,52 @@ static void test_an_address_selects_a_host_or_a_connection(void **)
     }
 }
 
+struct seen {
+    const uint8_t *last;
+    size_t n_names, n_operations, n_odd;
+};
+
+static void see(void *arg, const struct kv_named_key *named)
+{
+    struct seen *seen = arg;
+
+    seen->n_names++;
+    seen->n_operations += named->key.data != seen->last;
+    seen->n_odd += named->key.data[0];
+    seen->last = named->key.data;
+}
+
+static void test_a_long_transaction_is_sampled_and_counted_in_full(void **)
+{
+    enum { N = 200001 };
+    static uint8_t keys[N];
+    static Kv__Get gets[N];
+    static Kv__Request operations[N], *then[N];
+    Kv__Txn txn = KV__TXN__INIT;
+    Kv__Request request = KV__REQUEST__INIT;
+
+    for (size_t i = 0; i < N; i++) {
+        keys[i] = i % 2;
+        gets[i] = (Kv__Get)KV__GET__INIT;
+        gets[i].key = (ProtobufCBinaryData){1, &keys[i]};
+        operations[i] = (Kv__Request)KV__REQUEST__INIT;
+        operations[i].command_case = KV__REQUEST__COMMAND_GET;
+        operations[i].get = &gets[i];
+        then[i] = &operations[i];
+    }
+    request.command_case = KV__REQUEST__COMMAND_TXN;
+    request.txn = &txn;
+    txn.then = then;
+    for (txn.n_then = 10001; txn.n_then <= N; txn.n_then += 10000) {
+        struct seen seen = {};
+
+        assert_int_equal(kv_named_keys_walk(&request, see, &seen), txn.n_then);
+        assert_int_equal(seen.n_names, txn.n_then);
+        assert_in_range(seen.n_operations, 1000, 2048);
+        assert_in_range(seen.n_odd, txn.n_then / 2 - 100, txn.n_then / 2 + 100);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -132,6 +179,7 @@ int main(void)
         cmocka_unit_test(test_new_hot_keys_replace_the_former_ones),
         cmocka_unit_test(test_texts_are_escaped_and_cut),
         cmocka_unit_test(test_an_address_selects_a_host_or_a_connection),
+        cmocka_unit_test(test_a_long_transaction_is_sampled_and_counted_in_full),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
