@@ -83,6 +83,21 @@ void kv_buf_shrink(struct kv_buf *buf)
     }
 }
 
+/* In a hole of malloc's heap, each doubling of a buffer copies it: 100 ms for 64 MiB. A request
+ * that few holes can serve gets a mapping, which the caller shrinks again. That mapping then grows
+ * without a copy. */
+static void leave_heap(struct kv_buf *buf, size_t capacity)
+{
+    enum { FROM_BYTES = 32 << 20, REQUEST_BYTES = 512 << 20 };
+
+    if (buf->capacity < FROM_BYTES && capacity >= FROM_BYTES && capacity < REQUEST_BYTES &&
+        capacity < buf->max_size) {
+        uint8_t *data = realloc(buf->data, REQUEST_BYTES);
+
+        buf->data = data ? data : buf->data;
+    }
+}
+
 /* 0, or why `more` bytes cannot be had. */
 __attribute__((noinline)) static int buf_grow(struct kv_buf *buf, size_t more)
 {
@@ -100,6 +115,7 @@ __attribute__((noinline)) static int buf_grow(struct kv_buf *buf, size_t more)
     if (capacity > buf->max_size - buf->max_size / 4) {
         capacity = buf->max_size;
     }
+    leave_heap(buf, capacity);
     data = realloc(buf->data, capacity);
     if (!data) {
         return KV_NO_MEMORY;
