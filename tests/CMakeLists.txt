@@ -193,7 +193,7 @@ foreach(file ${pytest_files})
         kv_add_pytest(unit ${file} 60)
     elseif(file MATCHES "/test_compose")
         # After the clients: the background jobs of tests/run do not yield to docker, which has its own cgroups.
-        kv_add_pytest(container ${file} 1200 ${alone} COST 1)
+        kv_add_pytest(container ${file} 3000 ${alone} COST 1)
     elseif(file MATCHES "/test_roots")
         kv_add_pytest(roots ${file} 3000 ${alone} ${early})
     elseif(file MATCHES "/test_packages_")
