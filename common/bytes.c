@@ -83,16 +83,16 @@ void kv_buf_shrink(struct kv_buf *buf)
     }
 }
 
-/* In a hole of malloc's heap, each doubling of a buffer copies it: 100 ms for 64 MiB. A request
- * that few holes can serve gets a mapping, which the caller shrinks again. That mapping then grows
- * without a copy. */
+/* In a hole of malloc's heap, each doubling copies the buffer: 100 ms for 64 MiB. An allocation
+ * that is too large for the holes gets its own mapping, which the caller shrinks again. A mapping
+ * grows without a copy. */
 static void leave_heap(struct kv_buf *buf, size_t capacity)
 {
-    enum { FROM_BYTES = 32 << 20, REQUEST_BYTES = 512 << 20 };
+    enum { FROM_BYTES = 32 << 20, MAPPING_BYTES = 512 << 20 };
 
-    if (buf->capacity < FROM_BYTES && capacity >= FROM_BYTES && capacity < REQUEST_BYTES &&
+    if (buf->capacity < FROM_BYTES && capacity >= FROM_BYTES && capacity < MAPPING_BYTES &&
         capacity < buf->max_size) {
-        uint8_t *data = realloc(buf->data, REQUEST_BYTES);
+        uint8_t *data = realloc(buf->data, MAPPING_BYTES);
 
         buf->data = data ? data : buf->data;
     }
