@@ -39,6 +39,8 @@ enum kv_since {
     KV_SINCE_ROTATION = 13,
     /* The settings last-standby and last-unrelated-backup exist. */
     KV_SINCE_BACKUP_REPORTS = 13,
+    /* Scripts and the Redis port share their cursors, and a walk outruns a writer. */
+    KV_SINCE_ONE_CURSOR = 13,
     /* Of a peer, not of the machine: it answers an Activity, and reads ForwardReply.times. */
     KV_SINCE_ACTIVITY = 13,
 };

@@ -65,10 +65,6 @@ bool kv_redis_find_master(const struct kv_redis_call *call, struct kv_redis_node
 /* Answers ROLE on the Sentinel port. */
 void kv_redis_write_sentinel_role(const struct kv_redis_call *call);
 
-/* --- cursors.c --- */
-/* Asks the other members for the place of a walk's cursor. False: there is no need, or no way. */
-bool kv_redis_fetch_place(struct kv_redis_call *call) KV_MUST_CHECK;
-
 /* --- group.c --- */
 void kv_redis_render_group(struct kv_redis_group *group,
                            const Kv__Reply *reply,
@@ -200,11 +196,6 @@ bool kv_redis_set_name(struct kv_redis_call *call, uint32_t word, char *name) KV
 bool kv_redis_integer(struct kv_redis_call *call, uint32_t word, int64_t *ret_value) KV_MUST_CHECK;
 /* The same of a time-out in milliseconds. */
 bool kv_redis_time_ms(struct kv_redis_call *call, uint32_t word, int64_t *ret_ms) KV_MUST_CHECK;
-/* The place behind which the cursor in this word goes on; empty: from the start. False: the call
- * is answered, or is a dialog that fetches the place. */
-bool kv_redis_find_cursor(struct kv_redis_call *call,
-                          uint32_t word,
-                          ProtobufCBinaryData *ret_place) KV_MUST_CHECK;
 /* False: the pattern is too long, which is answered. */
 bool kv_redis_check_pattern(struct kv_redis_call *call, struct kv_slice pattern) KV_MUST_CHECK;
 /* For words, from this one on, that are each compared with a whole table. False: they are too many,
@@ -217,12 +208,6 @@ void kv_redis_expire_error(struct kv_redis_call *call);
 
 /* --- for render --- */
 
-/* Writes the head of an answer of SCAN and its kin: an array of a cursor, and of what follows.
- * place: as of kv_redis_find_cursor(); empty: the walk is at its end. False: an error is written.
- */
-bool kv_redis_write_cursor(const struct kv_redis_call *call,
-                           ProtobufCBinaryData place,
-                           struct kv_redis_out *out) KV_MUST_CHECK;
 /* Writes the error for the code of a reply. */
 void kv_redis_write_failure(const struct kv_redis_call *call,
                             const Kv__Reply *reply,

@@ -1,172 +1,168 @@
-/* Cursors of SCAN and its kin. A cursor is the number of a place that one node keeps, and above it
- * how often its walk has lost a place. A node asks the other members for a number that it lacks. */
+/* The rules of cursors, for the port and for scripts. A script can store what it sees, so a change
+ * of them needs a new machine version. */
+#include "proto/redis/cursors.h"
+
 #include "common/assert.h"
+#include "common/math/min_max.h"
+#include "proto/gates.h"
 #include "proto/redis/command.h"
 #include "proto/redis/peers.h"
 
-#include <stdlib.h>
-#include <string.h>
+/* A cursor is FIRST_CURSOR plus 3 bits of restarts, the origin and the count. So it has the 14
+ * digits that Lua prints, and lies above the cursors of Redis and those of older scripts. Before
+ * machine version 13 the port has the restarts above a number of 50 bits. */
+enum { CURSOR_DIGITS = 14, NUMBER_BITS = 41, RESTARTS_MAX = 7 };
+#define FIRST_CURSOR (UINT64_C(1) << 46)
+static_assert(UINT64_C(1) << NUMBER_BITS == (uint64_t)KV_REDIS_PLACE_ORIGINS
+                                                << KV_REDIS_PLACE_COUNT_BITS);
 
-/* A cursor stays below 2^53, because clients read it as a double. */
-enum { NUMBER_BITS = 50, LOSSES_MAX = 7 };
-#define NUMBER_MAX ((UINT64_C(1) << NUMBER_BITS) - 1)
+/* The progress in a place: u32 rest_max, u8 n_steps, u8 n_doublings. */
+enum { PROGRESS_BYTES = 6, DOUBLINGS_MAX = 31 };
 
-/* ---------------------------------------------------------------- the host's places */
+/* ---------------------------------------------------------------- numbers */
 
-/* The scope of both names is the user: a place tells of names that others may not read. */
-struct place {
-    struct kv_name by_number, by_bytes;
-    struct kv_dlink link;
-    uint64_t number;
-    uint32_t n_open; /* walks that have got it and have not continued */
-    uint8_t bytes[];
+struct cursor {
+    uint64_t number; /* 0: no node can have it */
+    uint8_t n_restarts;
 };
 
-/* Under the host's lock, here and below. */
-static struct kv_dlist *list_of(struct kv_redis_places *places, const struct place *place)
+static bool has_new_cursors(const struct kv_redis_call *call)
 {
-    return place->n_open > 0 ? &places->open : &places->continued;
+    return (call->host->is_of_machine ? call->version : call->client->machine_version) >=
+           KV_SINCE_ONE_CURSOR;
 }
 
-static void set_open(struct kv_redis_places *places, struct place *place, uint32_t n_open)
+static struct cursor split(uint64_t value, unsigned bits)
 {
-    kv_dlist_remove(list_of(places, place), &place->link);
-    place->n_open = n_open;
-    kv_dlist_append(list_of(places, place), &place->link);
+    return value >> bits <= RESTARTS_MAX
+               ? (struct cursor){value % (UINT64_C(1) << bits), (uint8_t)(value >> bits)}
+               : (struct cursor){0};
 }
 
-static void drop_oldest(struct kv_redis_places *places)
+static struct cursor decode(const struct kv_redis_call *call, uint64_t value)
 {
-    struct kv_dlist *list =
-        kv_dlist_is_empty(&places->continued) ? &places->open : &places->continued;
-    struct place *place = KV_DLIST_FIRST(list, struct place, link);
+    struct cursor cursor;
 
-    kv_dlist_remove(list, &place->link);
-    kv_names_remove(&places->by_number, &place->by_number);
-    kv_names_remove(&places->by_bytes, &place->by_bytes);
-    places->bytes -= place->by_bytes.text.size;
-    free(place);
+    if (!has_new_cursors(call)) {
+        return call->host->is_of_machine ? (struct cursor){.number = value}
+                                         : split(value, KV_REDIS_OLD_PLACE_BITS);
+    }
+    if ((value - FIRST_CURSOR) >> NUMBER_BITS > RESTARTS_MAX) {
+        /* It may be from before the upgrade, or from another server. */
+        return (struct cursor){.number = split(value, KV_REDIS_OLD_PLACE_BITS).number};
+    }
+    cursor = split(value - FIRST_CURSOR, NUMBER_BITS);
+    cursor.number |= KV_REDIS_PLACE_TAG;
+    return cursor;
 }
 
-static struct place *find(const struct kv_redis_places *places, uint64_t user_id, uint64_t number)
+static uint64_t encode(struct cursor cursor)
 {
-    return (struct place *)kv_names_find(
-        &places->by_number, user_id, kv_slice_of(&number, sizeof number));
+    return cursor.number >= KV_REDIS_PLACE_TAG
+               ? FIRST_CURSOR + ((uint64_t)cursor.n_restarts << NUMBER_BITS) +
+                     (cursor.number - KV_REDIS_PLACE_TAG)
+               : (uint64_t)cursor.n_restarts << KV_REDIS_OLD_PLACE_BITS | cursor.number;
 }
 
-/* False: no memory. */
-static bool
-add(struct kv_redis_places *places, uint64_t user_id, uint64_t number, struct kv_slice bytes)
+static uint64_t number_in(const struct kv_redis_call *call, uint32_t word)
 {
-    struct place *place = malloc(sizeof *place + bytes.size);
+    int64_t value;
 
-    while (places->by_number.n == KV_REDIS_PLACES_MAX ||
-           (places->by_number.n > 0 && places->bytes + bytes.size > KV_REDIS_PLACE_BYTES_MAX)) {
-        drop_oldest(places);
-    }
-    if (!place) {
-        return false;
-    }
-    *place = (struct place){
-        .by_number = {.scope = user_id, .text = kv_slice_of(&place->number, sizeof number)},
-        .by_bytes = {.scope = user_id, .text = kv_slice_of(place->bytes, bytes.size)},
-        .number = number,
-        .n_open = 1};
-    memcpy(place->bytes, bytes.data, bytes.size);
-    if (kv_names_add(&places->by_number, &place->by_number) != 0) {
-        free(place);
-        return false;
-    }
-    if (kv_names_add(&places->by_bytes, &place->by_bytes) != 0) {
-        kv_names_remove(&places->by_number, &place->by_number);
-        free(place);
-        return false;
-    }
-    kv_dlist_append(&places->open, &place->link);
-    places->bytes += bytes.size;
-    return true;
-}
-
-void kv_redis_forget_places(struct kv_redis_host *host)
-{
-    while (host->places.by_number.n > 0) {
-        drop_oldest(&host->places);
-    }
-}
-
-uint64_t kv_redis_keep_place(struct kv_redis_host *host, uint64_t user_id, struct kv_slice place)
-{
-    struct kv_redis_places *places = &host->places;
-    struct kv_name *name;
-    uint64_t number;
-
-    if (host->is_of_machine) {
-        return host->keep_place(host->arg, place);
-    }
-    host->lock(host->arg);
-    name = kv_names_find(&places->by_bytes, user_id, place);
-    if (name) {
-        struct place *equal = KV_CONTAINER_OF(name, struct place, by_bytes);
-
-        set_open(places, equal, equal->n_open + (equal->n_open < UINT32_MAX));
-        number = equal->number;
-    } else {
-        number = (host->run % NUMBER_MAX + places->n_made++) % NUMBER_MAX + 1;
-        number = add(places, user_id, number, place) ? number : 0;
-    }
-    host->unlock(host->arg);
-    return number;
-}
-
-bool kv_redis_find_place(struct kv_redis_host *host,
-                         uint64_t user_id,
-                         uint64_t number,
-                         struct kv_buf *to)
-{
-    struct place *place;
-    bool is_found;
-
-    if (host->is_of_machine) {
-        return host->find_place(host->arg, number, to);
-    }
-    host->lock(host->arg);
-    place = find(&host->places, user_id, number);
-    is_found = place && kv_buf_append(to, place->bytes, place->by_bytes.text.size) == 0;
-    if (is_found) {
-        set_open(&host->places, place, place->n_open - (place->n_open > 0));
-    }
-    host->unlock(host->arg);
-    return is_found;
-}
-
-/* ---------------------------------------------------------------- places of other members */
-
-/* Returns the number in the call's cursor; 0: there is none that a node can have. */
-static uint64_t number_of(const struct kv_redis_call *call)
-{
-    const uint32_t word = call->command->keys == KV_REDIS_KEYS_NONE ? 1 : 2;
-    int64_t cursor;
-
-    return kv_int64_parse(call->words[word], &cursor) &&
-                   (uint64_t)cursor >> NUMBER_BITS <= LOSSES_MAX
-               ? (uint64_t)cursor & NUMBER_MAX
+    return kv_int64_parse(call->words[word], &value) && value > 0
+               ? decode(call, (uint64_t)value).number
                : 0;
 }
 
-/* Without an answer, or without memory for it, the place is lost. */
+/* ---------------------------------------------------------------- the cursors in a call */
+
+/* The numbers of a call's cursors, each once. */
+struct numbers {
+    uint64_t at[KV_LUA_OPEN_CURSORS_MAX];
+    size_t n;
+};
+
+/* Returns numbers->n if it is not there. */
+static size_t position_of(const struct numbers *numbers, uint64_t number)
+{
+    size_t i = 0;
+
+    while (i < numbers->n && numbers->at[i] != number) {
+        i++;
+    }
+    return i;
+}
+
+static void list_numbers(const struct kv_redis_call *call, struct numbers *ret_numbers)
+{
+    enum { FIRST_SCRIPT_WORD = 3 };
+
+    ret_numbers->n = 0;
+    if (kv_redis_has_trait(call->command, KV_REDIS_WALKS)) {
+        ret_numbers->at[0] = number_in(call, call->command->keys == KV_REDIS_KEYS_NONE ? 1 : 2);
+        ret_numbers->n = ret_numbers->at[0] != 0;
+        return;
+    }
+    for (uint32_t i = FIRST_SCRIPT_WORD;
+         i < call->n_words && ret_numbers->n < KV_LUA_OPEN_CURSORS_MAX;
+         i++) {
+        const uint64_t number = call->words[i].size == CURSOR_DIGITS ? number_in(call, i) : 0;
+
+        if (number >= KV_REDIS_PLACE_TAG && position_of(ret_numbers, number) == ret_numbers->n) {
+            ret_numbers->at[ret_numbers->n++] = number;
+        }
+    }
+}
+
+/* A script's argument of 14 digits is mostly no cursor. Its origin tells nearly always. */
+static bool may_be_at_peer(const struct kv_redis_call *call, uint64_t number)
+{
+    const uint64_t origin = (number >> KV_REDIS_PLACE_COUNT_BITS) % KV_REDIS_PLACE_ORIGINS;
+    struct kv_redis_facts facts;
+
+    if (kv_redis_has_trait(call->command, KV_REDIS_WALKS) || origin == KV_REDIS_ORIGIN_LOG) {
+        return true;
+    }
+    call->host->facts(call->host->arg, &facts);
+    for (size_t i = 0; i < facts.n_others; i++) {
+        if (kv_redis_origin_of_node(facts.others[i].id) == origin) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void adopt(struct kv_redis_call *call, const Kv__Reply *reply);
+
+/* Asks for the first place that the node lacks, of those after call->n_fetched. */
+static bool fetch_next(struct kv_redis_call *call, const struct numbers *numbers)
+{
+    while (call->n_fetched < numbers->n) {
+        const uint64_t number = numbers->at[call->n_fetched++];
+
+        if (!kv_redis_peek_place(call->host, call->user_id, number, NULL) &&
+            may_be_at_peer(call, number)) {
+            kv_redis_ask_for_place(call, number, adopt);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Without an answer the place is lost. */
 static void adopt(struct kv_redis_call *call, const Kv__Reply *reply)
 {
-    struct kv_redis_host *host = call->host;
+    struct numbers numbers;
 
-    if (reply->code == KV__CODE__OK && reply->key_random->n_elements > 0) {
-        host->lock(host->arg);
-        if (!find(&host->places, call->user_id, number_of(call))) {
-            (void)add(&host->places,
-                      call->user_id,
-                      number_of(call),
-                      kv_slice_of_proto(reply->key_random->elements[0]));
-        }
-        host->unlock(host->arg);
+    list_numbers(call, &numbers);
+    if (reply->code == KV__CODE__OK && reply->key_random->n_elements > 0 &&
+        call->n_fetched <= numbers.n) {
+        kv_redis_adopt_place(call->host,
+                             call->user_id,
+                             numbers.at[call->n_fetched - 1],
+                             kv_slice_of_proto(reply->key_random->elements[0]));
+    }
+    if (fetch_next(call, &numbers)) {
+        return;
     }
     if (call->has_run) {
         call->is_partial = true;
@@ -177,82 +173,158 @@ static void adopt(struct kv_redis_call *call, const Kv__Reply *reply)
 
 bool kv_redis_fetch_place(struct kv_redis_call *call)
 {
-    struct kv_redis_host *host = call->host;
-    const uint64_t number = number_of(call);
-    bool is_here;
+    struct numbers numbers;
 
-    if (number == 0 || !host->has_peers || call->has_asked_for_place || call->client->runs_exec) {
+    /* A dialog cannot begin within EXEC, or on the fiber of a large command. */
+    if (!call->host->has_peers || call->has_asked_for_place || call->client->runs_exec ||
+        (call->client->slices && !kv_redis_has_trait(call->command, KV_REDIS_WALKS))) {
         return false;
     }
-    host->lock(host->arg);
-    is_here = find(&host->places, call->user_id, number) != NULL;
-    host->unlock(host->arg);
-    if (!is_here) {
-        kv_redis_ask_for_place(call, number, adopt);
-    }
-    return !is_here;
+    list_numbers(call, &numbers);
+    return fetch_next(call, &numbers);
 }
 
-/* ---------------------------------------------------------------- cursors of commands */
-
-static bool copy_place(struct kv_redis_call *call, uint64_t number, ProtobufCBinaryData *ret_place)
+void kv_redis_attach_places(struct kv_redis_call *call, Kv__Script *script)
 {
+    struct numbers numbers;
+    struct kv_buf bytes;
+
+    list_numbers(call, &numbers);
+    if (numbers.n == 0) {
+        return;
+    }
+    script->cursors = kv_arena_alloc(call->arena, numbers.n * sizeof *script->cursors);
+    kv_buf_init(&bytes, KV_REDIS_PLACE_BYTES_MAX);
+    for (size_t i = 0; script->cursors && i < numbers.n; i++) {
+        uint8_t number[8], *copy;
+
+        kv_put_u64(number, numbers.at[i]);
+        kv_buf_clear(&bytes);
+        if (kv_buf_append(&bytes, number, sizeof number) == 0 &&
+            kv_redis_peek_place(call->host, call->user_id, numbers.at[i], &bytes) &&
+            (copy = kv_arena_copy(call->arena, bytes.data, bytes.size))) {
+            script->cursors[script->n_cursors++] = (ProtobufCBinaryData){bytes.size, copy};
+        }
+    }
+    kv_buf_deinit(&bytes);
+}
+
+/* ---------------------------------------------------------------- a step of a walk */
+
+/* Returns a copy in the call's arena. Empty: the place is lost. */
+static struct kv_slice copy_place(struct kv_redis_call *call, uint64_t number)
+{
+    struct kv_redis_host *host = call->host;
+    struct kv_slice copy = {0};
     struct kv_buf place;
 
     kv_buf_init(&place, KV_REDIS_PLACE_BYTES_MAX);
-    if (kv_redis_find_place(call->host, call->user_id, number, &place) && place.size > 0) {
-        ret_place->data = kv_arena_copy(call->arena, place.data, place.size);
-        ret_place->len = ret_place->data ? place.size : 0;
-        if (!ret_place->data && call->host->is_of_machine) {
+    if ((host->is_of_machine ? host->find_place(host->arg, number, &place)
+                             : kv_redis_find_place(host, call->user_id, number, &place)) &&
+        place.size > 0) {
+        copy.data = kv_arena_copy(call->arena, place.data, place.size);
+        copy.size = copy.data ? place.size : 0;
+        if (!copy.data && host->is_of_machine) {
             kv_out_of_memory("a call of a script");
         }
     }
     kv_buf_deinit(&place);
-    return ret_place->len > 0;
+    return copy;
 }
 
-bool kv_redis_find_cursor(struct kv_redis_call *call, uint32_t word, ProtobufCBinaryData *ret_place)
+/* Returns the name in a place. A client of kv.proto can attach any bytes as one. */
+static struct kv_slice read_progress(struct kv_slice place, struct kv_redis_walk *walk)
 {
-    int64_t cursor;
+    if (place.size <= PROGRESS_BYTES) {
+        return kv_slice_of(NULL, 0);
+    }
+    walk->rest_max = kv_get_u32(place.data);
+    walk->n_steps = place.data[4];
+    walk->n_doublings = (uint8_t)kv_min_u64(place.data[5], DOUBLINGS_MAX);
+    return kv_slice_after(place, PROGRESS_BYTES);
+}
 
-    if (!kv_int64_parse(call->words[word], &cursor) || cursor < 0) {
+bool kv_redis_find_cursor(struct kv_redis_call *call,
+                          uint32_t word,
+                          struct kv_redis_walk *ret_walk,
+                          ProtobufCBinaryData *ret_name)
+{
+    struct cursor cursor;
+    struct kv_slice name;
+    int64_t value;
+
+    if (!kv_int64_parse(call->words[word], &value) || value < 0) {
         kv_redis_write_error(call->out, "ERR invalid cursor");
         return false;
     }
-    *ret_place = (ProtobufCBinaryData){0, NULL};
-    if (cursor == 0) {
+    *ret_walk = (struct kv_redis_walk){.has_progress = has_new_cursors(call), .is_first = true};
+    *ret_name = (ProtobufCBinaryData){0, NULL};
+    if (value == 0) {
         return true;
     }
-    if (call->host->is_of_machine) {
-        (void)copy_place(call, (uint64_t)cursor, ret_place);
-        return true;
-    }
-    if (kv_redis_fetch_place(call)) {
+    cursor = decode(call, (uint64_t)value);
+    name = copy_place(call, cursor.number);
+    if (name.size == 0 && kv_redis_fetch_place(call)) {
         return false;
     }
-    call->n_losses = number_of(call) == 0 ? 0 : (uint8_t)(cursor >> NUMBER_BITS);
-    if (!copy_place(call, number_of(call), ret_place) && call->n_losses++ == LOSSES_MAX) {
+    name = cursor.number >= KV_REDIS_PLACE_TAG && ret_walk->has_progress
+               ? read_progress(name, ret_walk)
+               : name;
+    if (name.size == 0 && cursor.n_restarts == RESTARTS_MAX) {
         kv_redis_write_error(call->out, "ERR invalid cursor");
         return false;
     }
+    ret_walk->is_first = name.size == 0;
+    ret_walk->n_restarts = cursor.n_restarts + ret_walk->is_first;
+    *ret_name = kv_proto_of_slice(name);
     return true;
 }
 
+uint64_t kv_redis_walk_page(const struct kv_redis_walk *walk, uint64_t count)
+{
+    return count > UINT32_MAX ? count : count << walk->n_doublings;
+}
+
+/* Names ascend, so a writer can add them faster than a walk returns them. Each step must lower the
+ * rest by half of its count. Otherwise the pages double, so they stop growing above the writer's
+ * rate. */
+static void write_progress(const struct kv_redis_walk *walk,
+                           const struct kv_redis_page_end *end,
+                           uint8_t bytes[PROGRESS_BYTES])
+{
+    const bool is_behind = walk->rest_max != 0 && end->rest > walk->rest_max;
+    const uint64_t rest = end->rest != 0 ? kv_min_u64(end->rest, UINT32_MAX) : walk->rest_max;
+    const uint64_t due = (end->count + 1) / 2;
+
+    kv_put_u32(bytes, (uint32_t)(rest > due ? rest - due : rest != 0));
+    bytes[4] = walk->n_steps + 1;
+    bytes[5] = (uint8_t)kv_min_u64(walk->n_doublings + is_behind, DOUBLINGS_MAX);
+}
+
 bool kv_redis_write_cursor(const struct kv_redis_call *call,
-                           ProtobufCBinaryData place,
+                           const struct kv_redis_walk *walk,
+                           struct kv_redis_page_end end,
                            struct kv_redis_out *out)
 {
-    uint64_t cursor = 0;
+    struct kv_redis_host *host = call->host;
+    struct cursor cursor = {0};
 
-    if (place.len > 0) {
-        cursor = kv_redis_keep_place(call->host, call->user_id, kv_slice_of_proto(place));
-        if (cursor == 0) {
+    if (end.name.len > 0) {
+        uint8_t progress[PROGRESS_BYTES] = {0};
+        const struct kv_redis_place place = {
+            kv_slice_of(progress, walk->has_progress ? PROGRESS_BYTES : 0),
+            kv_slice_of_proto(end.name)};
+
+        write_progress(walk, &end, progress);
+        cursor.number = host->is_of_machine ? host->keep_place(host->arg, &place)
+                                            : kv_redis_keep_place(host, call->user_id, place);
+        cursor.n_restarts = walk->n_restarts;
+        if (cursor.number == 0) {
             kv_redis_write_error(out, "ERR the server has no memory for a cursor");
             return false;
         }
-        cursor |= (uint64_t)call->n_losses << NUMBER_BITS;
     }
     kv_redis_write_array(out, 2);
-    kv_redis_write_digits(out, (int64_t)cursor);
+    kv_redis_write_digits(out, (int64_t)encode(cursor));
     return true;
 }

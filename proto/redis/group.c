@@ -27,7 +27,7 @@ static bool is_pop(const Kv__Request *request)
 
 static bool fits_transaction(const struct kv_redis_call *call)
 {
-    return call && call->request && !call->is_long && !is_pop(call->request) &&
+    return call && call->request && !call->step && !call->is_long && !is_pop(call->request) &&
            (kv_command_flags(call->request) & KV_IN_TXN);
 }
 

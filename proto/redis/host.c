@@ -1,6 +1,7 @@
 #include "proto/redis/host.h"
 
 #include "proto/redis/access.h"
+#include "proto/redis/cursors.h"
 
 #include <stdlib.h>
 

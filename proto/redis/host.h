@@ -21,6 +21,7 @@
 struct kv_redis_call;
 struct kv_redis_client;
 struct kv_redis_map;
+struct kv_redis_place;
 struct kv_redis_user;
 
 /* A member of the cluster, and its port for clients of redis. */
@@ -73,7 +74,7 @@ struct kv_redis_usage {
     size_t total_bytes;
 };
 
-/* Places in walks through keys or elements, which clients know by a number (cursors.c). */
+/* Places in walks through keys or elements, which clients know by a number (cursors.h). */
 struct kv_redis_places {
     struct kv_names by_number, by_bytes;
     struct kv_dlist open, continued; /* the least recently used first */
@@ -149,11 +150,12 @@ struct kv_redis_host {
     /* The host of scripts: its answers reach the state. It has its own cursors, and without memory
      * the process ends. */
     bool is_of_machine;
-    uint64_t (*keep_place)(void *arg, struct kv_slice place);
+    uint64_t (*keep_place)(void *arg, const struct kv_redis_place *place);
     bool (*find_place)(void *arg, uint64_t number, struct kv_buf *to);
     bool has_peers;           /* the port takes calls with a question (peers.h) */
     bool has_sentinel;        /* the node has a Sentinel port */
     const char *cluster_name; /* may be NULL */
+    uint64_t node_id;
     int port;
     uint32_t process_id;
     uint64_t run;                     /* random: of this start of the process */
@@ -180,17 +182,6 @@ struct kv_redis_host {
 /* The first fields are set, the others are 0. */
 void kv_redis_host_init(struct kv_redis_host *host);
 void kv_redis_host_deinit(struct kv_redis_host *host);
-
-/* The number by which the client goes on behind this place; never 0. KV_NO_MEMORY as 0. */
-uint64_t kv_redis_keep_place(struct kv_redis_host *host,
-                             uint64_t user_id,
-                             struct kv_slice place) KV_MUST_CHECK;
-/* Appends the place to `to`. False: it is forgotten, another node's or another user's. */
-bool kv_redis_find_place(struct kv_redis_host *host,
-                         uint64_t user_id,
-                         uint64_t number,
-                         struct kv_buf *to);
-void kv_redis_forget_places(struct kv_redis_host *host);
 
 /* Counts a subscriber, until kv_redis_topic_remove(). Copies the name. NULL: no memory. */
 struct kv_redis_topic *

@@ -2,6 +2,7 @@
  * one transaction of kv.proto: so what one of them changes of the connection holds for the next. */
 #include "proto/bytes.h"
 #include "proto/redis/access.h"
+#include "proto/redis/cursors.h"
 #include "proto/redis/shards.h"
 
 #include "common/budget.h"
@@ -157,7 +158,9 @@ void kv_redis_queue_words(struct kv_redis_call *call)
         return;
     }
     client->n_queued++;
-    if (!kv_redis_has_trait(call->command, KV_REDIS_WALKS) || !kv_redis_fetch_place(call)) {
+    if (!(kv_redis_has_trait(call->command, KV_REDIS_WALKS) ||
+          kv_redis_has_trait(call->command, KV_REDIS_RUNS_SCRIPT)) ||
+        !kv_redis_fetch_place(call)) {
         kv_redis_write_text(call->out, "QUEUED");
     } else if (!call->request) {
         client->aborted = true;

@@ -1,6 +1,7 @@
 #include "proto/redis/peers.h"
 
 #include "proto/redis/command.h"
+#include "proto/redis/cursors.h"
 
 #include <string.h>
 

@@ -287,7 +287,7 @@ struct kv_redis_call {
     bool is_secret; /* its words may have a password: they are shown nowhere, and are cleansed */
     bool logs_out;  /* the connection becomes the user `default` */
     bool has_asked_for_place; /* of its cursor; it may be partial when that dialog has ended */
-    uint8_t n_losses;         /* of the walk that it continues */
+    uint8_t n_fetched;        /* of its cursors, those that need no further question */
     uint64_t user_id;
     /* Not NULL: a dialog. Its replies go to kv_redis_continue() and not to kv_redis_render(). */
     void (*step)(struct kv_redis_call *call, const Kv__Reply *reply);

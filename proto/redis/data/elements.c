@@ -1,6 +1,7 @@
 #include "proto/redis/data/elements.h"
 
 #include "proto/bytes.h"
+#include "proto/gates.h"
 
 ProtobufCBinaryData *
 kv_redis_names(struct kv_redis_call *call, uint32_t first, uint32_t step, size_t *ret_n)
@@ -64,12 +65,31 @@ Kv__Compare *kv_redis_set_compare(struct kv_redis_call *call, Kv__Txn *txn, Prot
     return &one->compare;
 }
 
-uint64_t kv_redis_walk_limit(const struct kv_redis_call *call)
+enum { PAGE_ELEMENTS_MIN = 128 };
+
+static uint64_t count_of(const struct kv_redis_filter *filter, uint64_t least)
 {
-    enum { SMALL_ELEMENTS = 128 };
+    return filter->limit > least ? filter->limit : least;
+}
+
+uint64_t kv_redis_walk_limit(const struct kv_redis_call *call, uint64_t small)
+{
     const struct kv_redis_filter *filter = call->memo;
 
-    return filter->limit > SMALL_ELEMENTS ? filter->limit : SMALL_ELEMENTS;
+    return filter->walk.is_first && !kv_redis_is_before(call, KV_SINCE_ONE_CURSOR)
+               ? count_of(filter, small)
+               : kv_redis_walk_page(&filter->walk, count_of(filter, PAGE_ELEMENTS_MIN));
+}
+
+bool kv_redis_end_step(const struct kv_redis_call *call,
+                       ProtobufCBinaryData last,
+                       uint64_t rest,
+                       struct kv_redis_out *out)
+{
+    const struct kv_redis_filter *filter = call->memo;
+    const struct kv_redis_page_end end = {last, rest, count_of(filter, PAGE_ELEMENTS_MIN)};
+
+    return kv_redis_write_cursor(call, &filter->walk, end, out);
 }
 
 void kv_redis_begin_matching(const struct kv_redis_call *call, struct kv_redis_matcher *matcher)

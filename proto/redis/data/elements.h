@@ -4,6 +4,7 @@
 #define KV_FRONT_REDIS_ELEMENTS_H
 
 #include "proto/redis/command.h"
+#include "proto/redis/cursors.h"
 #include "proto/redis/glob.h"
 
 /* --- for translate --- */
@@ -38,19 +39,31 @@ struct kv_redis_filter {
     bool names_only; /* NOVALUES, NOSCORES */
     bool has_slot;
     int64_t slot;
+    struct kv_redis_walk walk;
 };
+
+/* Redis returns a collection of up to so many elements in one page, whatever COUNT says. */
+enum { KV_REDIS_SMALL_ZSET = 128, KV_REDIS_SMALL_MAP = 512 };
 
 /* Reads the cursor in this word, and the options behind it into call->memo. False: they are wrong,
  * which is answered. */
 bool kv_redis_begin_walk(struct kv_redis_call *call,
                          uint32_t word,
                          ProtobufCBinaryData *ret_cursor) KV_MUST_CHECK;
-/* How many elements one step of a walk asks for. Redis gives small collections as a whole, whatever
- * COUNT says. */
-uint64_t kv_redis_walk_limit(const struct kv_redis_call *call);
+static inline const struct kv_redis_walk *kv_redis_walk_of(const struct kv_redis_call *call)
+{
+    return &((const struct kv_redis_filter *)call->memo)->walk;
+}
+/* Returns how many elements a step through a collection asks for. small: one of the two above. */
+uint64_t kv_redis_walk_limit(const struct kv_redis_call *call, uint64_t small);
 
 /* --- for render --- */
 
+/* As kv_redis_write_cursor(), of a step through a collection. */
+bool kv_redis_end_step(const struct kv_redis_call *call,
+                       ProtobufCBinaryData last,
+                       uint64_t rest,
+                       struct kv_redis_out *out) KV_MUST_CHECK;
 /* Makes the matcher of a walk's pattern. */
 void kv_redis_begin_matching(const struct kv_redis_call *call, struct kv_redis_matcher *matcher);
 /* Whether the walk gives this name or member. */

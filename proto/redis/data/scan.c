@@ -13,6 +13,8 @@
 #include <string.h>
 
 enum { SPANS_MAX = KV_DATABASE_RANGES_MAX, COUNT_DEFAULT = 10 };
+/* Counting the rest costs as much as several keys. So a SCAN that keeps up does it at few steps. */
+enum { STEPS_PER_REST = 8 };
 
 /* On a shard, all keys are those of the slots that it serves. No transaction can ask for them. */
 static bool may_list_slots(const struct kv_redis_call *call)
@@ -131,6 +133,7 @@ static void ask_keys(struct kv_redis_call *call, ProtobufCBinaryData cursor)
     Kv__KeyRange *spans[SPANS_MAX];
     void *ranges[SPANS_MAX] = {0};
     const size_t n = find_spans(call, prefix, spans);
+    const struct kv_redis_walk *walk = &filter->walk;
 
     if (n == 0 || !ask_each(call, n, KV__REQUEST__COMMAND_RANGE, &kv__range__descriptor, ranges)) {
         return;
@@ -141,7 +144,9 @@ static void ask_keys(struct kv_redis_call *call, ProtobufCBinaryData cursor)
         range->range = spans[i];
         range->keys_only = true;
         range->permitted_only = asks_permitted_only(call);
-        range->limit = filter->limit;
+        range->limit = kv_redis_walk_page(walk, filter->limit);
+        range->with_rest =
+            walk->has_progress && (walk->n_doublings > 0 || walk->n_steps % STEPS_PER_REST == 1);
         range->cursor = cursor;
         range->glob = filter->glob;
     }
@@ -285,7 +290,7 @@ bool kv_redis_begin_walk(struct kv_redis_call *call, uint32_t word, ProtobufCBin
     }
     *filter = (struct kv_redis_filter){0};
     call->memo = filter;
-    return kv_redis_find_cursor(call, word, ret_cursor) &&
+    return kv_redis_find_cursor(call, word, &filter->walk, ret_cursor) &&
            read_scan_options(call, word + 1, filter);
 }
 
@@ -303,13 +308,19 @@ void kv_redis_render_scan(const struct kv_redis_call *call,
                           struct kv_redis_out *out)
 {
     const Kv__RangeResult *results[SPANS_MAX] = {0};
+    const struct kv_redis_filter *filter = call->memo;
+    struct kv_redis_page_end end = {.count = filter->limit};
     const Kv__RangeResult *last;
 
     if (!check_spans(call, reply, out)) {
         return;
     }
     last = gather(reply, results);
-    if (kv_redis_write_cursor(call, last ? last->cursor : (ProtobufCBinaryData){0}, out)) {
+    if (last) {
+        end.name = last->cursor;
+        end.rest = last->rest;
+    }
+    if (kv_redis_write_cursor(call, &filter->walk, end, out)) {
         write_keys(call, results, SIZE_MAX, out);
     }
 }

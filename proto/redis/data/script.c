@@ -1,6 +1,7 @@
 /* EVAL, FCALL and SCRIPT. The state machine runs and stores the scripts. */
 #include "proto/bytes.h"
 #include "proto/redis/command.h"
+#include "proto/redis/cursors.h"
 
 #include <ctype.h>
 
@@ -38,7 +39,7 @@ static bool read_key_count(struct kv_redis_call *call, uint32_t *ret_n)
     return true;
 }
 
-/* Reads "numkeys key ... arg ...". NULL: answered. */
+/* Reads "numkeys key ... arg ...". NULL: answered, or a dialog fetches a cursor's place. */
 static Kv__Script *ask_script(struct kv_redis_call *call, bool as_read)
 {
     const uint32_t n_words = call->n_words - 3;
@@ -46,7 +47,7 @@ static Kv__Script *ask_script(struct kv_redis_call *call, bool as_read)
     Kv__Script *script;
     uint32_t n_keys;
 
-    if (!read_key_count(call, &n_keys)) {
+    if (!read_key_count(call, &n_keys) || kv_redis_fetch_place(call)) {
         return NULL;
     }
     script = kv_redis_ask(call,
@@ -64,6 +65,7 @@ static Kv__Script *ask_script(struct kv_redis_call *call, bool as_read)
     script->arguments = words + n_keys;
     script->n_arguments = n_words - n_keys;
     script->database = call->database;
+    kv_redis_attach_places(call, script);
     return script;
 }
 

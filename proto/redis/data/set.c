@@ -179,7 +179,8 @@ void kv_redis_translate_sscan(struct kv_redis_call *call)
     if (scan) {
         scan->key = kv_redis_key(call, 1);
         scan->cursor = cursor;
-        scan->limit = kv_redis_walk_limit(call);
+        scan->limit = kv_redis_walk_limit(call, KV_REDIS_SMALL_MAP);
+        scan->with_rest = kv_redis_walk_of(call)->has_progress;
     }
 }
 
@@ -191,8 +192,8 @@ void kv_redis_render_sscan(const struct kv_redis_call *call,
     struct kv_redis_matcher matcher;
     size_t n = 0;
 
-    if (!kv_redis_write_cursor(
-            call, result->more ? result->cursor : (ProtobufCBinaryData){0}, out)) {
+    if (!kv_redis_end_step(
+            call, result->more ? result->cursor : (ProtobufCBinaryData){0}, result->rest, out)) {
         return;
     }
     kv_redis_begin_matching(call, &matcher);

@@ -1,7 +1,9 @@
 /* Parts of a sorted set: by rank, by score, and by name among members of one score. */
 #include "proto/bytes.h"
+#include "proto/gates.h"
 #include "proto/redis/data/zset.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 /* In which order a part is told. */
@@ -327,8 +329,34 @@ void kv_redis_translate_zscan(struct kv_redis_call *call)
     if (range) {
         range->key = kv_redis_key(call, 1);
         range->span = &part->span;
-        range->limit = kv_redis_walk_limit(call);
+        range->limit = kv_redis_walk_limit(call, KV_REDIS_SMALL_ZSET);
+        range->with_rest = kv_redis_walk_of(call)->has_progress;
     }
+}
+
+static int compare_by_score(const void *first, const void *second)
+{
+    const Kv__ZSetMember *a = *(Kv__ZSetMember *const *)first,
+                         *b = *(Kv__ZSetMember *const *)second;
+
+    return a->score != b->score
+               ? (a->score > b->score) - (a->score < b->score)
+               : kv_slice_compare(kv_slice_of_proto(a->member), kv_slice_of_proto(b->member));
+}
+
+/* Returns the members of a page. As in Redis, those of a small sorted set are in the order of their
+ * scores. They then lie in `room`. */
+static Kv__ZSetMember *const *order_page(const struct kv_redis_call *call,
+                                         const Kv__ZSetMembersResult *result,
+                                         Kv__ZSetMember *room[KV_REDIS_SMALL_ZSET])
+{
+    if (!kv_redis_walk_of(call)->is_first || result->more || result->n_members == 0 ||
+        result->n_members > KV_REDIS_SMALL_ZSET || kv_redis_is_before(call, KV_SINCE_ONE_CURSOR)) {
+        return result->members;
+    }
+    memcpy(room, result->members, result->n_members * sizeof(Kv__ZSetMember *));
+    qsort(room, result->n_members, sizeof(Kv__ZSetMember *), compare_by_score);
+    return room;
 }
 
 void kv_redis_render_zscan(const struct kv_redis_call *call,
@@ -339,29 +367,30 @@ void kv_redis_render_zscan(const struct kv_redis_call *call,
     const ProtobufCBinaryData last =
         result->more ? result->members[result->n_members - 1]->member : (ProtobufCBinaryData){0};
     const struct kv_redis_filter *filter = call->memo;
+    Kv__ZSetMember *room[KV_REDIS_SMALL_ZSET];
+    Kv__ZSetMember *const *members = order_page(call, result, room);
     struct kv_redis_matcher matcher;
     size_t n = 0;
 
-    if (!kv_redis_write_cursor(call, last, out)) {
+    if (!kv_redis_end_step(call, last, result->rest, out)) {
         return;
     }
     kv_redis_begin_matching(call, &matcher);
     for (size_t i = 0; i < result->n_members; i++) {
-        n += kv_redis_is_wanted(&matcher, result->members[i]->member);
+        n += kv_redis_is_wanted(&matcher, members[i]->member);
     }
     kv_redis_write_array(out, filter->names_only ? n : 2 * n);
     for (size_t i = 0; i < result->n_members; i++) {
         char text[KV_REDIS_DOUBLE_BYTES];
 
-        if (kv_redis_is_wanted(&matcher, result->members[i]->member)) {
-            kv_redis_write_bytes(out, result->members[i]->member);
+        if (kv_redis_is_wanted(&matcher, members[i]->member)) {
+            kv_redis_write_bytes(out, members[i]->member);
             if (filter->names_only) {
                 continue;
             }
             /* A string in both protocols. */
             kv_redis_write_bulk(
-                out,
-                kv_slice_of(text, kv_redis_format_score(out, text, result->members[i]->score)));
+                out, kv_slice_of(text, kv_redis_format_score(out, text, members[i]->score)));
         }
     }
 }

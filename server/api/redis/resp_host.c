@@ -331,6 +331,7 @@ static void open_host(struct kv_server *server)
                                    .has_sentinel = server->options.config->listen_sentinel[0],
                                    .tracked_keys_max = TRACKED_KEYS_DEFAULT,
                                    .cluster_name = server->options.config->cluster,
+                                   .node_id = server->options.node_id,
                                    .process_id = (uint32_t)getpid()};
     if (getrandom(&host->run, sizeof host->run, 0) < 0) {
         host->run = unix_us();

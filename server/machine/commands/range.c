@@ -520,6 +520,27 @@ static int find(struct kv_machine *machine,
     return status;
 }
 
+/* Counts the keys after a page, by their ranks. Moves the start of the query's bounds. */
+static int count_rest(struct kv_machine *machine,
+                      struct query *query,
+                      const struct found *found,
+                      struct kv_answer *answer)
+{
+    const Kv__Range *range = query->range;
+    uint64_t n;
+    int status;
+
+    if (!found->more || found->last.size == 0 || range->at_revision != 0 || range->descending ||
+        range->order_by != KV__RANGE_ORDER__ORDER_KEY) {
+        return 0;
+    }
+    query->bounds->start = found->last;
+    query->filter = (struct kv_slot_filter){0};
+    status = count_all(machine, query, answer, &n);
+    answer->result.range.rest = n - (n > 0);
+    return status;
+}
+
 static int
 answer_range(struct kv_machine *machine, const Kv__Range *range, struct kv_answer *answer)
 {
@@ -556,7 +577,7 @@ answer_range(struct kv_machine *machine, const Kv__Range *range, struct kv_answe
     note_next_page(machine, &query, &found, revision);
     fill_result(machine, &query, &found, revision, &answer->result.range);
     answer->result.range.total = range->with_total ? total : 0;
-    return 0;
+    return range->with_rest ? count_rest(machine, &query, &found, answer) : 0;
 }
 
 int kv_run_range(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)

@@ -1,4 +1,4 @@
-/* Scripts: how they are stored and run, and what a running script does to the machine
+/* Scripts: how they are compiled and run, and what a running script does to the machine
  * (docs/internals/scripts.md). Each call of a script is an operation, as those of a transaction
  * are.
  */
@@ -12,14 +12,12 @@
 #include "proto/pack.h"
 #include "server/machine/commands/noop.h"
 #include "server/machine/commands/shards/slots.h"
-#include "server/machine/state/evict_streams.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 enum {
-    COPIED_PER_ELEMENT = 64, /* items of the table */
     LONG_ELEMENT_BYTES = 1024,
     COMPARED_STEP_BYTES = 256,
     JSON_WORK_PER_ELEMENT = 4, /* of a script, which takes about 1 us */
@@ -114,127 +112,6 @@ int kv_compile(struct kv_machine *machine,
     return counts_as_compiled(machine, *ret_image)
                ? 0
                : kv_store_steps(&machine->store, elements, &answer->refusal);
-}
-
-/* ---------------------------------------------------------------- storing */
-
-int kv_work_on_scripts(struct kv_machine *machine, struct kv_answer *answer)
-{
-    return kv_machine_work(
-        machine, kv_scripts_place(machine->scripts, KV_SCRIPTS_KINDS) / COPIED_PER_ELEMENT, answer);
-}
-
-/* Returns how many bytes the table may have with the item. Passing items have a lower bound of
- * their own, because they take room from the data although no client has asked for that. */
-static uint64_t table_bytes_max(const struct kv_machine *machine,
-                                const struct kv_scripts_item *item)
-{
-    const struct kv_scripts *scripts = machine->scripts;
-    const uint64_t most = kv_allowance_part(&machine->settings, KV_ALLOWANCE_SCRIPTS);
-    const size_t n = kv_scripts_place(scripts, KV_SCRIPTS_KINDS);
-    uint64_t bytes = kv_allowance_part(&machine->settings, KV_ALLOWANCE_PASSING);
-
-    if (!kv_scripts_is_passing(item)) {
-        return most;
-    }
-    for (size_t i = 0; i < n && bytes < most; i++) {
-        const struct kv_scripts_item *other = kv_scripts_at(scripts, i);
-
-        bytes += kv_scripts_is_passing(other) ? 0 : kv_scripts_cost(other);
-    }
-    return kv_min_u64(bytes, most);
-}
-
-static bool has_room(const struct kv_machine *machine, const struct kv_scripts_item *item)
-{
-    const struct kv_scripts *scripts = machine->scripts;
-    const bool is_text = item->kind == KV_SCRIPTS_SCRIPT || item->kind == KV_SCRIPTS_LIBRARY;
-
-    return kv_scripts_place(scripts, KV_SCRIPTS_FUNCTION) + is_text <= KV_LUA_STORED_MAX &&
-           kv_scripts_bytes(scripts) + kv_scripts_cost(item) <= table_bytes_max(machine, item);
-}
-
-static int refuse_full(const struct kv_machine *machine, struct kv_answer *answer)
-{
-    answer->refusal.hint.limit = (char *)(uintptr_t) "scripts";
-    answer->refusal.hint.limit_value = KV_LUA_STORED_MAX;
-    return kv_error_set(&answer->refusal.error,
-                        KV_TOO_LARGE,
-                        "at most %u scripts and libraries, with %" PRIu64
-                        " bytes, can be loaded: flush "
-                        "the scripts, or delete a library",
-                        KV_LUA_STORED_MAX,
-                        kv_allowance_part(&machine->settings, KV_ALLOWANCE_SCRIPTS));
-}
-
-int kv_store_script(struct kv_machine *machine,
-                    const struct kv_scripts_item *item,
-                    struct kv_answer *answer)
-{
-    int status = 0;
-
-    while (status == 0 && !has_room(machine, item)) {
-        const struct kv_scripts_item *oldest =
-            kv_scripts_oldest(machine->scripts, KV_SCRIPTS_SCRIPT);
-
-        if (!oldest) {
-            return refuse_full(machine, answer);
-        }
-        kv_scripts_remove(&machine->scripts, oldest);
-        status = kv_work_on_scripts(machine, answer);
-    }
-    if (status == 0) {
-        machine->store.held.made_bytes += kv_scripts_cost(item);
-        kv_scripts_put(&machine->scripts, item);
-    }
-    return status;
-}
-
-int kv_check_scripts_space(struct kv_machine *machine,
-                           uint64_t bytes_before,
-                           struct kv_answer *answer)
-{
-    const uint64_t limit = kv_settings_data_limit(&machine->settings);
-    const uint64_t held = kv_machine_held_bytes(machine);
-
-    if (kv_scripts_bytes(machine->scripts) <= bytes_before || limit == 0 || held <= limit) {
-        return 0;
-    }
-    kv_machine_evict_streams(machine, held - limit);
-    return kv_machine_check_room(machine, 0, &answer->refusal);
-}
-
-/* Stores what a run leaves behind, if there is room. The run succeeds without it, too. */
-static void keep_if_room(struct kv_machine *machine, struct kv_scripts_item item)
-{
-    struct kv_scripts *saved = kv_scripts_hold(machine->scripts);
-    struct kv_answer ignored;
-    bool is_kept;
-
-    kv_answer_init(&ignored);
-    item.number = machine->applied_index;
-    if (item.kind == KV_SCRIPTS_CURSOR &&
-        kv_scripts_count(saved, item.kind) == KV_LUA_CURSORS_MAX) {
-        kv_scripts_remove(&machine->scripts, kv_scripts_oldest(saved, item.kind));
-    }
-    is_kept = kv_work_on_scripts(machine, &ignored) == 0 &&
-              kv_store_script(machine, &item, &ignored) == 0 &&
-              kv_check_scripts_space(machine, kv_scripts_bytes(saved), &ignored) == 0;
-    kv_scripts_settle(&machine->scripts, saved, is_kept);
-}
-
-struct kv_scripts_item kv_script_item_of(const struct kv_script_image *image)
-{
-    return (struct kv_scripts_item){
-        .kind = KV_SCRIPTS_SCRIPT, .name = kv_slice_str(image->sha1), .body = image->text.bytes};
-}
-
-const struct kv_scripts_item *
-kv_script_find(const struct kv_machine *machine, enum kv_scripts_kind kind, struct kv_slice name)
-{
-    uint8_t small[KV_LUA_NAME_BYTES_MAX];
-
-    return kv_scripts_find(machine->scripts, kind, kv_script_small_name(name, small));
 }
 
 /* ---------------------------------------------------------------- what a script does */
@@ -670,16 +547,22 @@ static int keep_for_later(const struct script *script,
     struct kv_machine *machine = script->machine;
     const bool is_new = status == 0 && is_new_text(machine, run);
     const size_t n_cursors = status == 0 ? outcome->n_cursors : 0;
+    const size_t n_continued = status == 0 ? outcome->n_continued : 0;
 
-    if (!kv_noop_end_script(
-            machine, run->command, is_new || n_cursors > 0 || outcome->varies || is_long(script))) {
+    if (!kv_noop_end_script(machine,
+                            run->command,
+                            is_new || n_cursors + n_continued > 0 || outcome->varies ||
+                                is_long(script))) {
         return KV_TOO_LARGE;
     }
     if (is_new) {
-        keep_if_room(machine, kv_script_item_of(run->image));
+        kv_store_if_room(machine, kv_script_item_of(run->image));
+    }
+    for (size_t i = 0; i < n_continued; i++) {
+        kv_continue_cursor(machine, outcome->continued[i]);
     }
     for (size_t i = 0; i < n_cursors; i++) {
-        keep_if_room(machine, outcome->cursors[i]);
+        kv_store_if_room(machine, outcome->cursors[i]);
     }
     return status;
 }
@@ -705,6 +588,14 @@ static int perform(struct kv_machine *machine,
     return status;
 }
 
+static uint64_t owner_of_cursors(const struct kv_machine *machine)
+{
+    const struct kv_caller *caller = &machine->caller;
+
+    return caller->user_id == 0 && kv_machine_has(machine, KV_SINCE_ONE_CURSOR) ? caller->default_id
+                                                                                : caller->user_id;
+}
+
 int kv_run_script(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
 {
     static const struct kv_script_ops ops = {count_work, count_steps, execute, refused};
@@ -720,11 +611,12 @@ int kv_run_script(struct kv_machine *machine, const Kv__Request *request, struct
     struct kv_script_run run = {
         .command = request->script,
         .is_read_only = is_read || request->script->read_only,
+        .is_unlogged = machine->reading,
         .unix_ms = machine->settings.epoch_ms + (uint64_t)machine->cluster_time_ms,
         .seed = kv_random_seed(machine) + (uint64_t)machine->cluster_time_ms,
         .subscribed = machine->subscribed,
         .reply_bytes = kv_reply_room(machine),
-        .user_id = caller->user_id,
+        .user_id = owner_of_cursors(machine),
         .rights = caller->mode == KV__AUTH_MODE__AUTH_ON ? caller->rights : NULL,
         .stored = machine->scripts,
         .arena = &machine->store.arena,
@@ -752,6 +644,7 @@ int kv_run_script(struct kv_machine *machine, const Kv__Request *request, struct
     if (status != 0) {
         return status;
     }
+    kv_script_share_cursors(&run, &outcome);
     answer->refusal = script.met;
     if (forbids_writes(&script) && (is_read || kv_machine_has(machine, KV_SINCE_WHOLE_MULTI))) {
         answer->reply.hint = &answer->refusal.hint; /* its connection then spares its keys */

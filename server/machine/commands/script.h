@@ -1,4 +1,4 @@
-/* What the commands of scripts (script.c, script_load.c) and of libraries (library.c) share. */
+/* What the commands of scripts (script*.c) and of libraries (library.c) share. */
 #ifndef KV_MACHINE_COMMANDS_SCRIPT_H
 #define KV_MACHINE_COMMANDS_SCRIPT_H
 
@@ -23,6 +23,10 @@ kv_script_find(const struct kv_machine *machine, enum kv_scripts_kind kind, stru
 int kv_store_script(struct kv_machine *machine,
                     const struct kv_scripts_item *item,
                     struct kv_answer *answer) KV_MUST_CHECK;
+/* Stores what a run leaves behind, if there is room. The run succeeds without it, too. */
+void kv_store_if_room(struct kv_machine *machine, struct kv_scripts_item item);
+/* Notes that a walk has continued a stored cursor, which may then be dropped sooner. */
+void kv_continue_cursor(struct kv_machine *machine, uint64_t number);
 /* KV_NO_SPACE: the table has grown from this size, beyond the data limit. Records of DynamoDB
  * streams make room first. */
 int kv_check_scripts_space(struct kv_machine *machine,

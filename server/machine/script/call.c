@@ -376,7 +376,6 @@ bool kv_script_call(lua_State *lua)
     if (!error) {
         call.has_run = true;
         translate(&call);
-        /* On the port such a walk begins again. A script that calls itself so would never end. */
         error = engine->lacks_cursor ? "ERR invalid cursor: no recent script has got it" : NULL;
     }
     kv_lua_vm_resume(engine->vm);

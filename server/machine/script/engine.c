@@ -407,6 +407,7 @@ int kv_script_run(struct kv_script_engine *engine,
     int status;
 
     kv__script_result__init(&ret_outcome->result);
+    ret_outcome->n_continued = 0;
     engine->run = run;
     engine->outcome = ret_outcome;
     engine->refusal = refusal;

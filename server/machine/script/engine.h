@@ -83,6 +83,7 @@ struct kv_script_run {
     const Kv__Script *command;
     struct kv_slice function; /* of a library, as it was registered */
     bool is_read_only;
+    bool is_unlogged; /* only this node runs it */
     uint64_t unix_ms;
     uint64_t seed;
     uint64_t subscribed;            /* subscribed.h */
@@ -94,8 +95,9 @@ struct kv_script_run {
     struct kv_arena *arena;
     struct kv_copies *copies; /* those after the mark go with each call */
     size_t copies_mark;
-    struct kv_held *held;           /* of the command; the result stays in its scratch_bytes */
-    struct kv_redis_host *observer; /* gets the calls, and decides nothing; may be NULL */
+    struct kv_held *held; /* of the command; the result stays in its scratch_bytes */
+    /* Gets the calls and the cursors, and decides nothing of a logged run. May be NULL. */
+    struct kv_redis_host *observer;
     const struct kv_script_ops *ops;
     void *arg;
 };
@@ -106,6 +108,8 @@ struct kv_script_outcome {
     /* The newest cursors that the script has got and not continued; their numbers are not set. */
     struct kv_scripts_item cursors[KV_LUA_OPEN_CURSORS_MAX];
     size_t n_cursors;
+    uint64_t continued[KV_LUA_OPEN_CURSORS_MAX]; /* the numbers of stored ones that it has used */
+    size_t n_continued;
 };
 
 /* An error that the script raises is a result. KV_PERMISSION: the user's rules forbid scripts.
@@ -114,6 +118,10 @@ int kv_script_run(struct kv_script_engine *engine,
                   const struct kv_script_run *run,
                   struct kv_script_outcome *ret_outcome,
                   struct kv_refusal *refusal) KV_MUST_CHECK;
+
+/* Gives the open cursors of a run to its observer, so that other commands can continue them. */
+void kv_script_share_cursors(const struct kv_script_run *run,
+                             const struct kv_script_outcome *outcome);
 
 /* Reports the calls of a command's scripts to their observer, unless the command will run again. */
 void kv_script_end_command(struct kv_script_engine *engine, bool runs_again);

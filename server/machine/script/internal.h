@@ -71,7 +71,7 @@ struct kv_script_engine {
     uint64_t result_bytes;
     struct kv_script_cursor *cursors; /* a ring of KV_LUA_CURSORS_MAX */
     uint64_t n_cursors;               /* ever */
-    bool lacks_cursor;                /* the call names one that is not known */
+    bool lacks_cursor; /* the call names an unknown one, before KV_SINCE_ONE_CURSOR */
 };
 
 static inline struct kv_script_engine *kv_script_running(void)
@@ -135,7 +135,7 @@ bool kv_script_call(lua_State *lua);
 int kv_script_acl_check_cmd(lua_State *lua);
 
 /* --- cursors.c: the host's functions --- */
-uint64_t kv_script_keep_place(void *arg, struct kv_slice place);
+uint64_t kv_script_keep_place(void *arg, const struct kv_redis_place *place);
 bool kv_script_find_place(void *arg, uint64_t number, struct kv_buf *to);
 /* Frees the cursors of a run, and gives those that are open to its outcome. */
 void kv_script_end_cursors(struct kv_script_engine *engine);

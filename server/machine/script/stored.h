@@ -16,7 +16,8 @@ enum kv_scripts_kind {
     KV_SCRIPTS_LIBRARY, /* Body: the text. */
     /* Name: in small letters. Body: see kv_scripts_function. Number: its place in the library. */
     KV_SCRIPTS_FUNCTION,
-    /* Name: u64 cursor. Body: u64 id of the user, the place. Number: the entry that has made it. */
+    /* Name: u64 cursor. Body: u64 id of the user, the place. Number: the entry that has made it;
+       from machine version 13 on, kv_scripts_cursor_number(). */
     KV_SCRIPTS_CURSOR,
     KV_SCRIPTS_KINDS
 };
@@ -38,6 +39,19 @@ static inline bool kv_scripts_is_passing(const struct kv_scripts_item *item)
 {
     return item->kind != KV_SCRIPTS_FUNCTION && item->number != 0 &&
            item->number < KV_SCRIPTS_OF_USER;
+}
+
+/* Returns the number of a cursor that an entry has made or continued. n_open: the walks that have
+ * got it and have not continued. The least number is that of a cursor without one, and then the
+ * oldest. */
+static inline uint64_t kv_scripts_cursor_number(uint64_t index, uint8_t n_open)
+{
+    return (n_open > 0 ? KV_SCRIPTS_OF_USER / 2 : 0) | index << 8 | n_open;
+}
+
+static inline uint8_t kv_scripts_cursor_walks(const struct kv_scripts_item *item)
+{
+    return item && item->number >= KV_SCRIPTS_OF_USER / 2 ? (uint8_t)item->number : 0;
 }
 
 struct kv_scripts;

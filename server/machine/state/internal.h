@@ -27,6 +27,7 @@ struct kv_caller {
     uint64_t identity;
     Kv__AuthMode mode;
     uint64_t user_id;         /* 0: none; KV_IDENTITY_ADMINISTRATOR */
+    uint64_t default_id;      /* without a login while users are off: that of the user `default` */
     bool is_root;             /* also the administrator */
     struct kv_rights *rights; /* one reference; NULL: no user, or the administrator */
     uint64_t lease_looks;     /* keys of other users' leases that the request has looked at */

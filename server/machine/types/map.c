@@ -194,6 +194,24 @@ static uint64_t hash_of_name(struct kv_slice name)
     return kv_xxh3_seeded(name.data, name.size, 0);
 }
 
+uint64_t kv_map_count_after(struct kv_collection *map, struct kv_slice name)
+{
+    struct kv_map_cursor cursor;
+    struct kv_element element;
+    uint64_t n = 0;
+
+    if (map->revision != 0) {
+        return 0;
+    }
+    if (map->is_large) {
+        return kv_collection_count(map) - kv_element_rank(map, name) - 1;
+    }
+    for (kv_map_seek(map, name, &cursor); kv_map_next(&cursor, &element);) {
+        n++;
+    }
+    return n - 1;
+}
+
 struct kv_slice kv_map_page_end(struct kv_collection *map, struct kv_slice name)
 {
     uint8_t *end;

@@ -36,6 +36,8 @@ void kv_map_seek(struct kv_collection *map, struct kv_slice from, struct kv_map_
 bool kv_map_next(struct kv_map_cursor *cursor, struct kv_element *ret_element);
 /* The same for a caller that keeps the names of many. */
 bool kv_map_next_name(struct kv_map_cursor *cursor, struct kv_ref *ret_name);
+/* Returns how many names are greater than one that is there. 0 of a past revision. */
+uint64_t kv_map_count_after(struct kv_collection *map, struct kv_slice name);
 
 /* Returns the cursor of a page that ends with the name. That is the name, unless it is long: a
  * reply has no room for it twice. Then it is the name's beginning and its hash. */

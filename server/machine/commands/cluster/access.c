@@ -51,6 +51,7 @@ kv_caller_open(struct kv_machine *machine, uint64_t identity, struct kv_caller *
     }
     if (identity == KV_IDENTITY_NOBODY && users->mode == KV__AUTH_MODE__AUTH_OFF) {
         take_limits(ret_caller, users->nobody);
+        ret_caller->default_id = users->nobody ? users->nobody->record->id : 0;
         return;
     }
     user = kv_users_identify(users, identity);

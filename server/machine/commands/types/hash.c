@@ -435,6 +435,7 @@ int kv_run_hash_scan(struct kv_machine *machine,
                      struct kv_answer *answer)
 {
     const Kv__HashScan *command = request->hash_scan;
+    Kv__HashFieldsResult *result = &answer->result.hash_fields;
     uint64_t limit = command->limit ? command->limit : UINT64_MAX;
     struct kv_collection hash;
     int status = kv_open_hash(machine, command->key, command->at_revision, answer, &hash);
@@ -444,6 +445,10 @@ int kv_run_hash_scan(struct kv_machine *machine,
     }
     if (status == 0) {
         status = collect_fields(machine, &hash, kv_slice_of_proto(command->cursor), limit, answer);
+    }
+    if (status == 0 && command->with_rest && result->more) {
+        result->rest = kv_map_count_after(
+            &hash, kv_slice_of_proto(result->fields[result->n_fields - 1]->name));
     }
     if (status == 0) {
         KV_ANSWER(answer, HASH_SCAN, hash_scan, hash_fields);

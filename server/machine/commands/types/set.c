@@ -277,12 +277,17 @@ int kv_run_set_members(struct kv_machine *machine,
                        struct kv_answer *answer)
 {
     const Kv__SetMembers *command = request->set_members;
+    Kv__ElementsResult *result = &answer->result.elements;
     struct kv_collection set;
     int status = open_set(machine, command->key, command->at_revision, answer, &set);
 
     if (status == 0) {
         status = kv_collect_names(
             machine, &set, kv_slice_of_proto(command->cursor), command->limit, answer);
+    }
+    if (status == 0 && command->with_rest && result->more) {
+        result->rest =
+            kv_map_count_after(&set, kv_slice_of_proto(result->elements[result->n_elements - 1]));
     }
     if (status == 0) {
         KV_ANSWER(answer, SET_MEMBERS, set_members, elements);

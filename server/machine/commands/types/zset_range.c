@@ -351,8 +351,11 @@ int kv_run_zset_range(struct kv_machine *machine,
     if (command->store.len > 0) {
         status = store_part(machine, &part, command->store, answer);
     } else {
+        Kv__ZSetMembersResult *result = &answer->result.zset_members;
+
         status = give_members(machine, &part, answer);
-        answer->result.zset_members.more = answer->result.zset_members.n_members < n - offset;
+        result->more = result->n_members < n - offset;
+        result->rest = command->with_rest ? n - offset - result->n_members : 0;
     }
     if (status == 0) {
         KV_ANSWER(answer, ZSET_RANGE, zset_range, zset_members);

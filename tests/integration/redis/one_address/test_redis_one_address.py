@@ -1,6 +1,5 @@
-"""Three nodes look like one Redis: cursors, counts of subscribers, CLIENT and WATCH."""
+"""Three nodes look like one Redis: counts of subscribers, CLIENT and WATCH."""
 
-import itertools
 import signal
 import threading
 from contextlib import ExitStack
@@ -13,7 +12,6 @@ from resp import ask, decode, encode, say
 pytestmark = pytest.mark.cluster(options=[WITH_REDIS, "--redis-wide"])
 OK = b"+OK\r\n"
 NAMES = {b"name%d" % i for i in range(300)}
-LOSS = 1 << 50
 
 
 @pytest.fixture
@@ -52,75 +50,6 @@ def run_ids(cluster):
         with node.redis() as client:
             found |= {line for line in client.call("INFO").split() if line.startswith(b"run_id")}
     return found
-
-
-# ---------------------------------------------------------------- cursors
-
-
-def fill(client):
-    ask(client, [words for name in NAMES for words in [
-        ("SET", name, 1), ("HSET", "h", name, 1), ("SADD", "s", name), ("ZADD", "z", 1, name)]])
-
-
-def plain(client, words):
-    return value(client, *words)
-
-
-def queued(client, words):
-    answers = ask(client, [("MULTI",), words, ("EXEC",)])
-    assert answers[:2] == [OK, b"+QUEUED\r\n"]
-    return decode(answers[2])[0]
-
-
-def pipelined(client, words):
-    answers = ask(client, [("INCR", "n"), words, ("ECHO", "end")])
-    assert answers[0][:1] == b":" and decode(answers[2]) == b"end"
-    return decode(answers[1])
-
-
-@pytest.mark.parametrize("way", [plain, queued, pipelined])
-@pytest.mark.parametrize("walk", [("SCAN",), ("HSCAN", "h"), ("SSCAN", "s"), ("ZSCAN", "z")])
-def test_a_walk_continues_at_any_node(clients, walk, way):
-    fill(clients[0])
-    cursor, found = b"0", []
-    for client in itertools.cycle(clients):
-        cursor, page = way(client, (*walk, cursor, "MATCH", "name*", "COUNT", 7))
-        found += [name for name in page if name in NAMES]
-        assert int(cursor) < LOSS
-        if cursor == b"0":
-            break
-    assert sorted(found) == sorted(NAMES)
-
-
-def test_a_lost_cursor_begins_again_seven_times(clients):
-    fill(clients[0])
-    cursor, first = value(clients[0], "SCAN", 0)
-    for losses in range(1, 8):
-        cursor, page = value(clients[losses % 3], "SCAN", int(cursor) ^ 1 << 40)
-        assert page == first and int(cursor) // LOSS == losses
-    cursor, page = value(clients[0], "SCAN", cursor)
-    assert page != first and int(cursor) // LOSS == 7 and int(cursor) < 2**53
-    assert clients[1].call("SCAN", int(cursor) ^ 1 << 40) == b"-ERR invalid cursor\r\n"
-
-
-@pytest.mark.parametrize("fault", [signal.SIGKILL, signal.SIGSTOP])
-def test_the_cursors_of_a_dead_member_are_lost(cluster, clients, fault):
-    fill(clients[0])
-    victim = cluster.followers()[0]
-    cursor, first = value(clients[1], "SCAN", 0, "COUNT", 100 + fault)
-    victim.kill() if fault == signal.SIGKILL else victim.signal(fault)
-    cursor, page = value(clients[0], "SCAN", cursor, "COUNT", 100 + fault)
-    assert page == first and int(cursor) // LOSS == 1
-
-
-def test_a_cursor_belongs_to_its_user(node, clients):
-    fill(clients[0])
-    ada = kv.UserSet(name="ada", password=b"pw", add_roles=["root"])
-    assert node.admin().call(user_set=ada).code == kv.OK
-    cursor, first = value(clients[0], "SCAN", 0)
-    assert say(clients[1], "AUTH ada pw") == OK
-    assert value(clients[1], "SCAN", cursor)[1] == first
-    assert value(clients[2], "SCAN", cursor)[1] != first
 
 
 # ---------------------------------------------------------------- counts

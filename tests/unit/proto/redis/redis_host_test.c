@@ -1,6 +1,7 @@
 /* What clients of redis share: cursors, slow commands, the list of clients; and patterns. */
 #include "common/budget.h"
 #include "proto/redis/admin/monitor.h"
+#include "proto/redis/cursors.h"
 #include "proto/redis/glob.h"
 #include "proto/redis/peers.h"
 #include "proto/redis/redis.h"
@@ -30,6 +31,11 @@ static int teardown(void **state)
     return 0;
 }
 
+static uint64_t keep(struct kv_redis_host *host, uint64_t user_id, struct kv_slice name)
+{
+    return kv_redis_keep_place(host, user_id, (struct kv_redis_place){.name = name});
+}
+
 static void assert_place(struct kv_redis_host *host, uint64_t number, const char *expected)
 {
     struct kv_buf place;
@@ -45,8 +51,8 @@ static void assert_place(struct kv_redis_host *host, uint64_t number, const char
 static void test_places(void **state)
 {
     struct kv_redis_host *host = *state;
-    const uint64_t first = kv_redis_keep_place(host, 0, kv_slice_str("a"));
-    const uint64_t second = kv_redis_keep_place(host, 0, kv_slice_str("b"));
+    const uint64_t first = keep(host, 0, kv_slice_str("a"));
+    const uint64_t second = keep(host, 0, kv_slice_str("b"));
 
     assert_true(first > 0 && first < 1ULL << 53);
     assert_place(host, first, "a");
@@ -55,16 +61,16 @@ static void test_places(void **state)
     assert_place(host, first - 1, NULL);
     /* Of another start of the process. */
     assert_place(host, first ^ 1ULL << 50, NULL);
-    assert_int_equal(kv_redis_keep_place(host, 0, kv_slice_str("a")), first);
-    assert_int_not_equal(kv_redis_keep_place(host, 1, kv_slice_str("a")), first);
+    assert_int_equal(keep(host, 0, kv_slice_str("a")), first);
+    assert_int_not_equal(keep(host, 1, kv_slice_str("a")), first);
 }
 
 static void keep_places(struct kv_redis_host *host, unsigned from, unsigned n, bool continues)
 {
     for (unsigned i = from; i < from + n; i++) {
         char text[16];
-        const uint64_t number = kv_redis_keep_place(
-            host, 0, kv_slice_of(text, (size_t)snprintf(text, sizeof text, "%u", i)));
+        const uint64_t number =
+            keep(host, 0, kv_slice_of(text, (size_t)snprintf(text, sizeof text, "%u", i)));
 
         assert_true(number > 0);
         if (continues) {
@@ -76,11 +82,11 @@ static void keep_places(struct kv_redis_host *host, unsigned from, unsigned n, b
 static void test_places_of_open_walks_go_last(void **state)
 {
     struct kv_redis_host *host = *state;
-    const uint64_t shared = kv_redis_keep_place(host, 0, kv_slice_str("two walks"));
-    const uint64_t continued = kv_redis_keep_place(host, 0, kv_slice_str("one walk"));
-    const uint64_t open = kv_redis_keep_place(host, 0, kv_slice_str("open"));
+    const uint64_t shared = keep(host, 0, kv_slice_str("two walks"));
+    const uint64_t continued = keep(host, 0, kv_slice_str("one walk"));
+    const uint64_t open = keep(host, 0, kv_slice_str("open"));
 
-    assert_int_equal(kv_redis_keep_place(host, 0, kv_slice_str("two walks")), shared);
+    assert_int_equal(keep(host, 0, kv_slice_str("two walks")), shared);
     assert_place(host, shared, "two walks");
     assert_place(host, continued, "one walk");
     keep_places(host, 0, 2 * KV_REDIS_PLACES_MAX, true);
@@ -88,6 +94,22 @@ static void test_places_of_open_walks_go_last(void **state)
     assert_place(host, shared, "two walks");
     keep_places(host, 2 * KV_REDIS_PLACES_MAX, KV_REDIS_PLACES_MAX, false);
     assert_place(host, open, NULL);
+}
+
+static void test_an_adopted_place_replaces_one_of_its_number(void **state)
+{
+    struct kv_redis_host *host = *state;
+    const uint64_t number = kv_redis_place_number(KV_REDIS_ORIGIN_LOG, 7);
+    const struct kv_redis_place place = {kv_slice_str("ne"), kv_slice_str("wer")};
+
+    kv_redis_adopt_place(host, 0, number, kv_slice_str("older"));
+    kv_redis_adopt_place(host, 0, number, kv_slice_str("newer"));
+    assert_place(host, number, "newer");
+    assert_int_equal(host->places.bytes, strlen("newer"));
+    /* The node's own walks get its own numbers, which peers know where to ask for. */
+    assert_int_equal(kv_redis_keep_place(host, 0, place) >> KV_REDIS_PLACE_COUNT_BITS,
+                     kv_redis_place_number(kv_redis_origin_of_node(host->node_id), 0) >>
+                         KV_REDIS_PLACE_COUNT_BITS);
 }
 
 static int answer(struct kv_redis_host *host, struct kv_slice question, size_t *ret_size)
@@ -120,12 +142,11 @@ static void test_places_have_a_size(void **state)
 {
     struct kv_redis_host *host = *state;
     uint8_t *large = calloc(1, KV_REDIS_PLACE_BYTES_MAX / 2);
-    const uint64_t first = kv_redis_keep_place(host, 0, kv_slice_str("a"));
+    const uint64_t first = keep(host, 0, kv_slice_str("a"));
 
     for (int i = 0; i < 3; i++) {
         large[0] = (uint8_t)i;
-        assert_true(kv_redis_keep_place(host, 0, kv_slice_of(large, KV_REDIS_PLACE_BYTES_MAX / 2)) >
-                    0);
+        assert_true(keep(host, 0, kv_slice_of(large, KV_REDIS_PLACE_BYTES_MAX / 2)) > 0);
         assert_true(host->places.bytes <= KV_REDIS_PLACE_BYTES_MAX);
     }
     assert_place(host, first, NULL);
@@ -234,6 +255,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_places_of_open_walks_go_last, setup, teardown),
         cmocka_unit_test_setup_teardown(test_malformed_questions, setup, teardown),
         cmocka_unit_test_setup_teardown(test_places_have_a_size, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_an_adopted_place_replaces_one_of_its_number, setup, teardown),
         cmocka_unit_test_setup_teardown(test_many_monitors_stay_within_the_share, setup, teardown),
         cmocka_unit_test(test_glob),
         cmocka_unit_test(test_the_matcher_agrees_with_glob),

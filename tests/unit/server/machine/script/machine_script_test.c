@@ -381,32 +381,6 @@ static void a_read_does_not_write(void **state)
     EXPECT(rig, ADMIN, TOO_LARGE, "script_read { text: '" SPIN "' }");
 }
 
-static void a_cursor_leads_on_in_a_later_run(void **state)
-{
-    static const char scan[] = "script { text: 'local r = redis.call(\"scan\", ARGV[1]) "
-                               "return {tostring(tonumber(r[1])), #r[2]}' arguments: '%s' }";
-    struct access_rig *rig = *state;
-    const uint64_t other = add_user(rig, "other", GRANT("k", RW));
-    char cursor[32] = "0";
-    int64_t n = 0;
-
-    assert_returns(rig, "for i = 1, 35 do redis.call('set', 'k' .. i, i) end", "_");
-    do {
-        EXPECT(rig, other, OK, scan, cursor);
-        assert_true(n == 0 || rig->reply->script->raised);
-        EXPECT(rig, ADMIN, OK, scan, cursor);
-        assert_int_equal(sscanf(words_of(rig->reply), "*2 $%31s", cursor), 1);
-        n += rig->reply->script->values[2]->integer;
-        machine_rig_reload(&rig->rig);
-    } while (strcmp(cursor, "0") != 0);
-    assert_int_equal(n, 35);
-    assert_raises(rig, ADMIN, "redis.call('scan', 12)", "-ERR invalid cursor");
-    assert_returns(rig,
-                   "local c, n = '0', 0 repeat local r = redis.call('scan', c) c = r[1] "
-                   "n = n + redis.call('del', unpack(r[2])) until c == '0' return n",
-                   ":35");
-}
-
 static void on_wake(void *arg, void *tag, Kv__Reply *reply)
 {
     (void)tag;
@@ -770,7 +744,6 @@ int main(void)
         TEST(a_script_sees_no_address_and_no_earlier_run),
         TEST(a_retry_runs_once),
         TEST(a_read_does_not_write),
-        TEST(a_cursor_leads_on_in_a_later_run),
         TEST(a_script_is_one_revision_and_wakes_a_pop),
         TEST(a_call_passes_the_gates_of_the_active_version),
         TEST(each_call_needs_its_rights),
