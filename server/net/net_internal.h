@@ -424,6 +424,9 @@ void kv_net_answer_piece(struct kv_net_request *request, struct kv_buf *piece);
 void kv_server_publish_shards(struct kv_server *server, const struct kv_shard_table *table);
 /* Tells whether this is a starting node of a shard whose table may be of any age. Any thread. */
 bool kv_server_lacks_map(const struct kv_server *server, const struct kv_node_status *status);
+/* Tells whether shards let this node serve an API with is_home_only. prefix: of the API's keys, or
+ * NULL for any home prefix. */
+bool kv_net_thread_serves_home(struct kv_net_thread *thread, const char *prefix);
 void kv_net_thread_refresh_shards(struct kv_net_thread *thread);
 
 /* --- id_table.c --- */

@@ -13,6 +13,17 @@ bool kv_server_lacks_map(const struct kv_server *server, const struct kv_node_st
            (server->shards || server->options.is_sharded);
 }
 
+bool kv_net_thread_serves_home(struct kv_net_thread *thread, const char *prefix)
+{
+    const struct kv_shard_table *table;
+
+    kv_net_thread_refresh_shards(thread);
+    table = thread->shards;
+    return !kv_shard_table_is_on(table) ||
+           (kv_shard_table_serves(table, KV_HOME_SLOT) &&
+            (!prefix || kv_homes_have(&table->homes, kv_slice_str(prefix))));
+}
+
 void kv_server_publish_shards(struct kv_server *server, const struct kv_shard_table *table)
 {
     const struct kv_shard_table *former =

@@ -42,6 +42,7 @@ enum {
     /* A small call holds so much. Together these get an eighth of the memory limit. */
     KV_DYNAMO_CALL_BYTES = 40 * 1024,
     KV_DYNAMO_CALLS_SHARE = 8,
+    KV_DYNAMO_MACHINE_VERSION_MIN = 10, /* an older cluster refuses each request */
 };
 
 #endif

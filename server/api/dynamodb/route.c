@@ -256,10 +256,20 @@ static bool is_health_check(const struct kv_http_request *head)
            kv_slice_equal(head->method, kv_slice_str("HEAD"));
 }
 
-/* Needs no login, so it gives no reason. A load balancer then avoids a node without a leader. */
+static bool can_serve(struct kv_net_thread *thread)
+{
+    const struct kv_node_status *status = kv_net_thread_status(thread);
+
+    return *kv_page_unhealthy(status) == '\0' &&
+           status->machine_version >= KV_DYNAMO_MACHINE_VERSION_MIN &&
+           kv_net_thread_serves_home(thread, thread->server->options.config->dynamodb_prefix);
+}
+
+/* Needs no login, so it gives no reason. A load balancer then avoids a node that would refuse each
+ * request. */
 static void answer_health(struct kv_exchange *base, const struct kv_http_request *head)
 {
-    const bool is_healthy = *kv_page_unhealthy(kv_net_thread_status(base->conn->thread)) == '\0';
+    const bool is_healthy = can_serve(base->conn->thread);
     char text[sizeof "unhealthy: " + KV_DYNAMO_SHOWN_BYTES];
     struct kv_slice fields = head->fields, host = head->host;
 

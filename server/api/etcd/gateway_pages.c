@@ -51,6 +51,9 @@ static void serve_readyz(struct kv_exchange *exchange)
     struct kv_conn *conn = exchange->conn;
     const char *why = kv_page_unhealthy(kv_net_thread_status(conn->thread));
 
+    if (*why == '\0' && !kv_net_thread_serves_home(conn->thread, NULL)) {
+        why = "no-home: only shard 1 serves the keys of etcd clients: see kvctl shard list";
+    }
     if (*why == '\0') {
         kv_exchange_answer_text(exchange, 200, NULL, "ok");
     } else {

@@ -15,7 +15,6 @@
 #include <xxhash.h>
 
 enum {
-    MACHINE_VERSION_MIN = 10,
     STACK_BYTES = 16 * 1024,               /* about what an operation touches */
     SPARE_TASKS_MAX = 256,                 /* a new stack costs as much as a whole GetItem */
     FIRST_BYTES = 1024,                    /* of a response; a spare task keeps so much text */
@@ -255,7 +254,7 @@ static void run_operation(struct kv_dynamo_task *task)
 
     for (unsigned n = 0; kv_dynamo_ok(&task->work); n++) {
         task->out = begin_response(&task->response);
-        if (task->call->context->machine_version < MACHINE_VERSION_MIN) {
+        if (task->call->context->machine_version < KV_DYNAMO_MACHINE_VERSION_MIN) {
             kv_dynamo_again(task,
                             KV_DYNAMO_UNAVAILABLE,
                             "This API needs a cluster with a leader and machine version 10: see "
