@@ -203,14 +203,14 @@ def within(condition, **named):
     ("1024 together", within("AND w = :v AND x BETWEEN :v AND :z", z="z" * 1024)),
     *[(f"key attribute {name}", within("") | {"FilterExpression": f"{name} = :v"})
       for name in "by"],
-    *[("ExclusiveStartKey", within("AND w = :v") | {"ExclusiveStartKey": item(**key)}) for key in (
+    *[("starting key", within("AND w = :v") | {"ExclusiveStartKey": item(**key)}) for key in (
         *({name: WHOLE[name] for name in WHOLE if name != left_out} for left_out in "pby"),
         WHOLE | {"other": 1}, WHOLE | {"b": "b"}, WHOLE | {"w": "aa"})])
 def test_wrong_queries(table, naming, wrong):
     table.refuses(VALIDATION, "Query", naming, IndexName="multi", **wrong)
 
 
-@refusals(("b must have type S", {"b": 1}), ("y must have type N", {"y": None}),
+@refusals(("Index Key b Expected: S", {"b": 1}), ("Index Key y Expected: N", {"y": None}),
           ("empty", {"x": ""}), ("2048 together", {"b": "b" * 2048}),
           ("1024 together", {"x": "x" * 1022}))
 def test_values_that_do_not_fit(db, naming, wrong):

@@ -113,6 +113,9 @@ def test_spellings_of_numbers(db):
         table.call("PutItem", Item={"p": {"N": text}, "text": typed(text)})
         number = normal(Decimal(text))
         assert table.get(p=Decimal(number)) == {"p": {"N": number}, "text": typed(text)}
-    for text in ["", ".", "-", "e1", "1e", "1e+", "+-1", " 1", "1 ", "1.2.3", "0x1", "NaN", "Inf",
-                 "1e126", "9e-131", "1" * 39, "1e" + "9" * 30, "1e-" + "9" * 30]:
-        table.refuses(VALIDATION, "PutItem", "price", Item={**item(p=1), "price": {"N": text}})
+    for text in ["", ".", "-", "e1", "1e", "1e+", "+-1", " 1", "1 ", "1.2.3", "0x1", "NaN", "Inf"]:
+        table.refuses(VALIDATION, "PutItem", f"numeric value: {text}",
+                      Item={**item(p=1), "price": {"N": text}})
+    for text, naming in [("1e126", "overflow"), ("9e-131", "underflow"), ("1" * 39, "38"),
+                         ("1e" + "9" * 30, "overflow"), ("1e-" + "9" * 30, "underflow")]:
+        table.refuses(VALIDATION, "PutItem", naming, Item={**item(p=1), "price": {"N": text}})

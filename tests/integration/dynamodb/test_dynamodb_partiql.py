@@ -368,23 +368,25 @@ WRONG = {
         "upper(a) = 'x'": "token: upper", "begins_with(a)": "begins_with", "a < TRUE": "TRUE",
         "attribute_type(a, 'X')": "X", "a BETWEEN 2 AND 1": "BETWEEN", "a BETWEEN 1": "AND",
         "contains(a, 1) = 1": "TRUE or FALSE", "a = ?": "Number of parameters", "a = 1x": "1x",
-        "a = 1e126": "1e126", "a = <<>>": "one or more", "a = <<1, 'a'>>": "one type",
+        "a = 1e126": "overflow", "a = <<>>": "one or more", "a = <<1, 'a'>>": "one type",
         "a = <<1, 1.0>>": "duplicates", "a = <<[1]>>": "cannot contain", "a = [1,]": "token: ]",
         "a = {'b': 1, 'b': 2}": "name b", "a = {b: 1}": "single quotes",
         "b = 1 AND a * 2 = 4": "token: *", "a = " + "[" * 5000: "Nesting"}.items()},
-    "INSERT INTO @ VALUE {'p': 'x'}": "s must have", "INSERT INTO @ VALUE [1]": "one item",
+    "INSERT INTO @ VALUE {'p': 'x'}": "Missing the key s",
+    "INSERT INTO @ VALUE [1]": "one item",
     "INSERT INTO @ VALUES ('x')": "token: VALUES", "INSERT INTO @.by_g VALUE {}": "token: .",
-    "INSERT INTO @ VALUE {'p': 'x', 's': 1, 'g': 'x'}": "g must have",
+    "INSERT INTO @ VALUE {'p': 'x', 's': 1, 'g': 'x'}": "Index Key g",
     "INSERT INTO @ VALUE {'p': 'x', 's': 1} RETURNING ALL NEW *": "token: RETURNING",
     "UPDATE @ SET a = 1": "Expected WHERE", f"UPDATE @ {KEY}": "SET or REMOVE",
     "UPDATE @ SET a = 1 WHERE p = 'a'": "by p and s", f"UPDATE @ SET s = 2 {KEY}": "attribute s",
-    f"UPDATE @ SET a = 1 REMOVE a {KEY}": "overlap", f"UPDATE @ SET a = b + 1 {KEY}": ": b",
+    f"UPDATE @ SET a = 1 REMOVE a {KEY}": "overlap",
+    f"UPDATE @ SET a = b + 1 {KEY}": "does not exist in the item",
     f"UPDATE @ SET a = set_add(b, <<1>>) {KEY}": "first argument",
     f"UPDATE @ SET v = set_add(v, 1) {KEY}": "must be a set",
     f"UPDATE @ SET a = 1 {KEY} RETURNING ALL NEW": "Expected *",
     "DELETE FROM @": "Expected WHERE", f"DELETE FROM @ {KEY} OR v = 1": "by p and s",
     "DELETE FROM @ WHERE p = 'a' AND s IN [1, 2]": "one item",
-    "DELETE FROM @ WHERE p = 'a' AND s = '1'": "type N",
+    "DELETE FROM @ WHERE p = 'a' AND s = '1'": "does not match the schema",
     f"DELETE FROM @ {KEY} RETURNING ALL NEW *": "Only RETURNING ALL OLD",
     f"EXISTS(SELECT * FROM @ {KEY})": "ExecuteTransaction",
 }
@@ -404,4 +406,4 @@ def test_wrong_parameters(grid, unchanged):
         refuses(grid, member, text, **{member: wrong})
     for member in "Statement", "Parameters", "ConsistentRead", "NextToken":
         refuses(grid, member, text, error="SerializationException", **{member: 1})
-    refuses(grid, "absent", "SELECT * FROM absent", error="ResourceNotFoundException")
+    refuses(grid, "not found", "SELECT * FROM absent", error="ResourceNotFoundException")

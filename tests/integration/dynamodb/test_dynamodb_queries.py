@@ -154,9 +154,9 @@ def test_a_page_ends_after_one_mib(db):
     ("ALL_PROJECTED_ATTRIBUTES", {"Select": "ALL_PROJECTED_ATTRIBUTES"}),
     *[("Select", {"Select": select, "ProjectionExpression": "v"})
       for select in ("COUNT", "ALL_ATTRIBUTES")],
-    *[("ExclusiveStartKey", {"ExclusiveStartKey": key}) for key in (
+    *[("starting key", {"ExclusiveStartKey": key}) for key in (
         {}, item(p="a"), item(p="a", s="1"), item(p="a", s=1, v=1))],
-    *[("ExclusiveStartKey", {"ExclusiveStartKey": key, "IndexName": "by-l"}) for key in (
+    *[("starting key", {"ExclusiveStartKey": key, "IndexName": "by-l"}) for key in (
         item(p="a", s=1), item(p="a", l="1"), item(p="a", s=1, l=1), item(p="a", s=1, v=1))])
 def test_wrong_reads(table, naming, wrong):
     table.refuses(VALIDATION, "Query", naming, **PARTITION, **wrong)

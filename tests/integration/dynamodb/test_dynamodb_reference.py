@@ -110,8 +110,9 @@ ONLY_STRICT = [
                                          ("Query", "QueryFilter", "a"),
                                          ("Scan", "ScanFilter", ""))],
     ("Scan", "2 MB", large_values(5), large_values(6)),
-    ("PutItem", "by-l", *({"Item": KEY | item(l="l", v="x" * size)} for size in (200000, 205000))),
-    ("UpdateItem", "by-l", change("SET v = :v", v="x" * 205000),
+    ("PutItem", "Item size",
+     *({"Item": KEY | item(l="l", v="x" * size)} for size in (200000, 205000))),
+    ("UpdateItem", "Item size", change("SET v = :v", v="x" * 205000),
      change("SET v = :v, l = :l", v="x" * 205000, l="l"))]
 
 

@@ -80,14 +80,15 @@ def test_wrong_index_keys(db, wrong):
     assert table.items(IndexName="by-color") == [item(p="good", color="red")]
     with no_write(db):
         table.refuses(VALIDATION, "PutItem", "color", Item=item(p="new", color=wrong))
-        table.refuses(VALIDATION, "UpdateItem", "color", Key=item(p="good"),
+        naming = "secondary index key" if isinstance(wrong, str) else "color"
+        table.refuses(VALIDATION, "UpdateItem", naming, Key=item(p="good"),
                       **change("SET color = :v", v=wrong))
     table.call("UpdateItem", Key=item(p="old"), **change("ADD n :n", n=1))
     table.call("DeleteItem", Key=item(p="old"))
 
 
 def test_half_an_index_key_is_checked(db):
-    indexed(db).refuses(VALIDATION, "PutItem", "type", Item=KEY | item(h="text"))
+    indexed(db).refuses(VALIDATION, "PutItem", "Index Key h", Item=KEY | item(h="text"))
 
 
 def test_a_dropped_index_frees_its_name_and_its_attributes(db):
@@ -359,7 +360,7 @@ def test_the_largest_transactions(db):
     answer = db.call("TransactGetItems", TransactItems=gets)
     assert answer["Responses"] == [{"Item": one} for one in items]
     with no_write(db):
-        db.refuses(VALIDATION, "TransactWriteItems", "4 M",
+        db.refuses(VALIDATION, "TransactWriteItems", "4MB",
                    TransactItems=[action("Put", table, Item=sized(50000, "0")), *puts[1:]])
 
 

@@ -118,7 +118,8 @@ def test_a_key_that_does_not_match_cancels_a_transaction(db, strict, kind, membe
 
     refusal(db, VALIDATION)
     reasons = refusal(strict, CANCELED)["CancellationReasons"]
-    assert "does not match the schema" in reasons[1].pop("Message")
+    naming = "Type mismatch for" if kind == "Put" else "does not match the schema"
+    assert naming in reasons[1].pop("Message")
     assert reasons == [{"Code": "None"}, {"Code": "ValidationError"}, {"Code": "None"}]
 
 

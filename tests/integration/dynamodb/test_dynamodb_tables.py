@@ -185,7 +185,8 @@ def test_an_update_changes_one_global_index(table, unchanged):
 def test_names_of_a_table(db, operation):
     request = ON_A_TABLE[operation]
     with no_write(db):
-        db.refuses(NOT_FOUND, operation, "absent", TableName="absent", **request)
+        naming = "not found" if operation.endswith(("Item", "Query", "Scan")) else "absent"
+        db.refuses(NOT_FOUND, operation, naming, TableName="absent", **request)
         for name in None, "", "a/d", arn(""), arn("abc/index/by-g"):
             db.refuses(VALIDATION, operation, "TableName", TableName=name, **request)
     db.call(operation, TableName=arn(db.create().name), **request)

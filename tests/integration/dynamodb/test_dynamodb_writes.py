@@ -107,14 +107,17 @@ def test_false_conditions(db, table, operation):
             assert body.get("Item") == shown
 
 
-@refusals(("pk", item(sk=b"b")), ("sk", item(pk="a")), ("pk", item(pk=1, sk=b"b")),
-          ("sk", item(pk="a", sk="b")), ("pk", item(pk={"a"}, sk=b"b")),
-          ("pk", item(pk="", sk=b"b")),
-          ("sk", item(pk="a", sk=b"")), ("pk", item(pk="é" * 1024 + "a", sk=b"b")),
-          ("sk", item(pk="a", sk=bytes(1025))), ("pk", {}))
+@refusals(("Missing the key pk", item(sk=b"b")), ("Missing the key sk", item(pk="a")),
+          ("for key pk", item(pk=1, sk=b"b")), ("for key sk", item(pk="a", sk="b")),
+          ("for key pk", item(pk={"a"}, sk=b"b")), ("Key: pk", item(pk="", sk=b"b")),
+          ("Key: sk", item(pk="a", sk=b"")), ("hashkey", item(pk="é" * 1024 + "a", sk=b"b")),
+          ("range keys", item(pk="a", sk=bytes(1025))), ("Missing the key pk", {}))
 def test_wrong_keys(db, pairs, unchanged, naming, wrong):
+    """Amazon names a missing or mistyped attribute only in a Put outside of a batch."""
     for operation, request in requests_for(pairs, wrong):
-        db.refuses(VALIDATION, operation, naming, **request)
+        is_put = operation == "PutItem" or "Put" in request.get("TransactItems", [{}])[-1]
+        is_named = is_put or not naming.startswith(("Missing", "for key"))
+        db.refuses(VALIDATION, operation, naming if is_named else "not match the schema", **request)
 
 
 def test_absent_tables_and_keys(db, table, unchanged):

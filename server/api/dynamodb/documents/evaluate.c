@@ -206,7 +206,6 @@ static const struct kv_dynamo_value *merge_sets(struct kv_dynamo_work *work,
 /* Returns the result of +, -, list_append, ADD or DELETE. */
 static const struct kv_dynamo_value *combine(struct kv_dynamo_work *work,
                                              enum kv_dynamo_op op,
-                                             struct kv_slice attribute,
                                              const struct kv_dynamo_value *a,
                                              const struct kv_dynamo_value *b)
 {
@@ -215,28 +214,21 @@ static const struct kv_dynamo_value *combine(struct kv_dynamo_work *work,
             return join_lists(work, a, b);
         }
         if (a->type == KV_DYNAMO_N && op != KV_DYNAMO_OP_LIST_APPEND) {
-            return new_number(work,
-                              kv_dynamo_number_sum(
-                                  work, attribute, a->bytes, b->bytes, op == KV_DYNAMO_OP_MINUS));
+            return new_number(
+                work, kv_dynamo_number_sum(work, a->bytes, b->bytes, op == KV_DYNAMO_OP_MINUS));
         }
         if (op == KV_DYNAMO_OP_ADD || op == KV_DYNAMO_OP_DELETE) {
             return merge_sets(work, a, b, op == KV_DYNAMO_OP_ADD);
         }
     }
-    kv_dynamo_refuse(work,
-                     "An operand in the update expression has an incorrect data type: %s of %s and "
-                     "%s; attribute: %.*s",
-                     kv_dynamo_op_name(op),
-                     kv_dynamo_type_names[a->type],
-                     kv_dynamo_type_names[b->type],
-                     KV_DYNAMO_SHOW(attribute));
+    kv_dynamo_refuse_exactly(work,
+                             "An operand in the update expression has an incorrect data type");
     return NULL;
 }
 
 /* An absent operand makes the result absent. update.c refuses that for SET. */
 static const struct kv_dynamo_value *compute(struct kv_dynamo_work *work,
                                              enum kv_dynamo_op op,
-                                             struct kv_slice attribute,
                                              const struct kv_dynamo_value *a,
                                              const struct kv_dynamo_value *b)
 {
@@ -248,9 +240,9 @@ static const struct kv_dynamo_value *compute(struct kv_dynamo_work *work,
     case KV_DYNAMO_OP_IF_NOT_EXISTS:
         return a ? a : b;
     case KV_DYNAMO_OP_ADD:
-        return a ? combine(work, op, attribute, a, b) : b;
+        return a ? combine(work, op, a, b) : b;
     default:
-        return a && b ? combine(work, op, attribute, a, b) : NULL;
+        return a && b ? combine(work, op, a, b) : NULL;
     }
 }
 
@@ -277,8 +269,7 @@ const struct kv_dynamo_value *kv_dynamo_evaluate(struct kv_dynamo_work *work,
         } else if (at->op < KV_DYNAMO_OP_PLUS) {
             *top = is_true(work, at->op, top, at->n_operands) ? &truth : NULL;
         } else {
-            *top =
-                compute(work, at->op, first->path.steps[0].name, top[0], top[at->n_operands - 1]);
+            *top = compute(work, at->op, top[0], top[at->n_operands - 1]);
         }
         top++;
     }

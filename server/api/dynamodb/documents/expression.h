@@ -53,6 +53,9 @@ bool kv_dynamo_compile(struct kv_dynamo_work *work,
  * NULL. Of an update, only the paths that it changes count. */
 const struct kv_slice *kv_dynamo_path_root(const struct kv_dynamo_program *program, size_t index);
 
+/* Tells whether an update sets the attribute to the value of a path. Takes NULL. */
+bool kv_dynamo_update_copies(const struct kv_dynamo_program *update, struct kv_slice name);
+
 /* These add to work->looked_bytes, and refuse beyond KV_DYNAMO_LOOKED_BYTES_MAX. */
 /* Tells whether a condition holds. NULL always does. item: NULL if it is absent. */
 bool kv_dynamo_holds(struct kv_dynamo_work *work,

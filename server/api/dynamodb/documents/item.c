@@ -37,7 +37,7 @@ bool kv_dynamo_type_named(struct kv_slice name, enum kv_dynamo_type *ret_type)
 static void refuse(struct reader *reader, const char *problem)
 {
     kv_dynamo_refuse(reader->work,
-                     "One or more parameter values were invalid: %s; attribute: %.*s",
+                     KV_DYNAMO_INVALID "%s; attribute: %.*s",
                      problem,
                      KV_DYNAMO_SHOW(reader->attribute));
 }
@@ -63,7 +63,7 @@ read_bytes(struct reader *reader, enum kv_dynamo_type type, const struct kv_json
     size_t size = 0;
 
     if (type == KV_DYNAMO_N) {
-        return kv_dynamo_number_read(reader->work, reader->attribute, text);
+        return kv_dynamo_number_read(reader->work, text);
     }
     if (type == KV_DYNAMO_S || text.size == 0) {
         return text;
@@ -100,7 +100,7 @@ static void push(struct reader *reader,
     }
     /* No item has more values than bytes, so a larger tree is not worth its memory. */
     if (++reader->n_values > KV_DYNAMO_ITEM_BYTES_MAX) {
-        refuse(reader, "Item size has exceeded the maximum allowed size");
+        kv_dynamo_refuse_exactly(reader->work, KV_DYNAMO_TOO_LARGE);
     }
     reader->stack =
         kv_dynamo_grow(reader->work, reader->stack, reader->count, sizeof value, &reader->capacity);
@@ -145,7 +145,7 @@ static void begin_typed(struct reader *reader, struct kv_slice name, struct kv_j
         return;
     }
     if (reader->level > KV_DYNAMO_DEPTH_MAX) {
-        refuse(reader, "Nesting Levels have exceeded supported limits");
+        kv_dynamo_refuse_exactly(reader->work, KV_DYNAMO_TOO_DEEP);
     } else if (!find_type(reader, &type, &token)) {
         refuse(reader, "Supplied AttributeValue is empty");
     } else {
@@ -183,7 +183,11 @@ static void sort_elements(struct reader *reader,
             refuse(reader, "Duplicate attribute name");
         }
     } else if (count == 0) {
-        refuse(reader, "A set may not be empty");
+        kv_dynamo_refuse_exactly(reader->work,
+                                 KV_DYNAMO_INVALID "%s",
+                                 type == KV_DYNAMO_SS   ? "An string set  may not be empty"
+                                 : type == KV_DYNAMO_NS ? "An number set  may not be empty"
+                                                        : "Binary sets should not be empty");
     } else if (kv_dynamo_sort(elements, count, sizeof *elements, kv_dynamo_compare_values)) {
         refuse(reader, "Input collection contains duplicates");
     }

@@ -134,19 +134,19 @@ static const char *broken_limit(const struct decimal *number)
         return "Attempting to store more than 38 significant digits in a Number";
     }
     if (number->exponent > EXPONENT_MAX) {
-        return "Number overflow: the magnitude must be below 1E+126";
+        return "Number overflow. Attempting to store a number with magnitude larger than supported "
+               "range";
     }
     if (number->exponent < EXPONENT_MIN) {
-        return "Number underflow: the magnitude must be at least 1E-130";
+        return "Number underflow. Attempting to store a number with magnitude smaller than "
+               "supported range";
     }
     return NULL;
 }
 
 /* Checks the limits, and returns the normal text. It borrows `likely` if that is the same. */
-static struct kv_slice format(struct kv_dynamo_work *work,
-                              struct kv_slice name,
-                              const struct decimal *number,
-                              struct kv_slice likely)
+static struct kv_slice
+format(struct kv_dynamo_work *work, const struct decimal *number, struct kv_slice likely)
 {
     const char *problem = broken_limit(number);
     const int64_t first = number->exponent > 0 ? number->exponent : 0;
@@ -158,7 +158,7 @@ static struct kv_slice format(struct kv_dynamo_work *work,
         return kv_slice_str("0");
     }
     if (problem) {
-        kv_dynamo_refuse(work, "%s; attribute: %.*s", problem, KV_DYNAMO_SHOW(name));
+        kv_dynamo_refuse_exactly(work, "%s", problem);
         return (struct kv_slice){0};
     }
     if (number->is_negative) {
@@ -173,20 +173,17 @@ static struct kv_slice format(struct kv_dynamo_work *work,
     return kv_slice_equal(normal, likely) ? likely : kv_dynamo_copy(work, normal);
 }
 
-struct kv_slice
-kv_dynamo_number_read(struct kv_dynamo_work *work, struct kv_slice name, struct kv_slice text)
+struct kv_slice kv_dynamo_number_read(struct kv_dynamo_work *work, struct kv_slice text)
 {
     struct decimal number = {0};
 
     if (!parse(text, &number)) {
-        kv_dynamo_refuse(
-            work,
-            "The parameter cannot be converted to a numeric value: %.*s; attribute: %.*s",
-            KV_DYNAMO_SHOW(text),
-            KV_DYNAMO_SHOW(name));
+        kv_dynamo_refuse_exactly(work,
+                                 "The parameter cannot be converted to a numeric value: %.*s",
+                                 KV_DYNAMO_SHOW(text));
         return (struct kv_slice){0};
     }
-    return format(work, name, &number, text);
+    return format(work, &number, text);
 }
 
 /* ---------------------------------------------------------------- arithmetic */
@@ -240,7 +237,6 @@ static struct decimal add(const struct decimal *large, const struct decimal *sma
 }
 
 struct kv_slice kv_dynamo_number_sum(struct kv_dynamo_work *work,
-                                     struct kv_slice name,
                                      struct kv_slice a,
                                      struct kv_slice b,
                                      bool subtracts)
@@ -251,7 +247,7 @@ struct kv_slice kv_dynamo_number_sum(struct kv_dynamo_work *work,
 
     right.is_negative ^= subtracts;
     sum = compare_magnitudes(a, b) >= 0 ? add(&left, &right) : add(&right, &left);
-    return format(work, name, &sum, a);
+    return format(work, &sum, a);
 }
 
 /* ---------------------------------------------------------------- other forms */

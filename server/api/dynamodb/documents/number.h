@@ -14,12 +14,10 @@ size_t kv_dynamo_number_key(struct kv_slice number, uint8_t *ret_key);
 /* Returns 1,000 times the number, rounded toward zero, and at most INT64_MAX in magnitude. */
 int64_t kv_dynamo_number_thousandths(struct kv_slice number);
 
-/* Returns the normal text of any spelling; empty after an error. name: of the attribute. */
-struct kv_slice
-kv_dynamo_number_read(struct kv_dynamo_work *work, struct kv_slice name, struct kv_slice text);
+/* Returns the normal text of any spelling; empty after an error. */
+struct kv_slice kv_dynamo_number_read(struct kv_dynamo_work *work, struct kv_slice text);
 /* The same for a + b, or a - b. The result is exact, or is refused. */
 struct kv_slice kv_dynamo_number_sum(struct kv_dynamo_work *work,
-                                     struct kv_slice name,
                                      struct kv_slice a,
                                      struct kv_slice b,
                                      bool subtracts);

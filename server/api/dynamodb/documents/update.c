@@ -105,10 +105,9 @@ static bool place(struct editor *editor,
             kv_dynamo_child(editor->levels[editor->depth].old, step);
 
         if (!child || child->type != (step[1].name.size > 0 ? KV_DYNAMO_M : KV_DYNAMO_L)) {
-            return kv_dynamo_refuse(editor->work,
-                                    "The document path provided in the update expression is "
-                                    "invalid for update; attribute: %.*s",
-                                    KV_DYNAMO_SHOW(target->path.steps[0].name));
+            return kv_dynamo_refuse_exactly(
+                editor->work,
+                "The document path provided in the update expression is invalid for update");
         }
         pass_to(editor, step);
         editor->depth++;
@@ -148,34 +147,11 @@ static bool check_fit(struct kv_dynamo_work *work,
     const uint64_t bytes = path.steps[path.count - 1].name.size + extent.bytes;
 
     if (bytes > *room_bytes || path.count + extent.depth > KV_DYNAMO_DEPTH_MAX) {
-        return kv_dynamo_refuse(work,
-                                "%s; attribute: %.*s",
-                                bytes > *room_bytes
-                                    ? "Item size to update has exceeded the maximum allowed size"
-                                    : "Nesting Levels have exceeded supported limits",
-                                KV_DYNAMO_SHOW(path.steps[0].name));
+        return kv_dynamo_refuse_exactly(
+            work, bytes > *room_bytes ? KV_DYNAMO_UPDATE_TOO_LARGE : KV_DYNAMO_UPDATE_TOO_DEEP);
     }
     *room_bytes -= bytes;
     return true;
-}
-
-/* Refuses a SET without a result. It follows the absent operands down to the path at fault. */
-static void refuse_absent(struct kv_dynamo_work *work,
-                          const struct kv_dynamo_instruction *absent,
-                          const struct kv_dynamo_value *item,
-                          const struct kv_dynamo_value **stack)
-{
-    while (absent->n_operands > 0) {
-        const struct kv_dynamo_instruction *right = absent - 1;
-
-        absent = kv_dynamo_evaluate(work, right, item, stack) ? right - right->span : right;
-    }
-    if (absent->op == KV_DYNAMO_OP_PATH) {
-        kv_dynamo_refuse(work,
-                         "The provided expression refers to an attribute that does not exist in "
-                         "the item; attribute: %.*s",
-                         KV_DYNAMO_SHOW(absent->path.steps[0].name));
-    }
 }
 
 const struct kv_dynamo_value *kv_dynamo_update(struct kv_dynamo_work *work,
@@ -198,7 +174,9 @@ const struct kv_dynamo_value *kv_dynamo_update(struct kv_dynamo_work *work,
         const struct kv_dynamo_value *value = kv_dynamo_evaluate(work, action, item, stack);
 
         if (!value && action->op == KV_DYNAMO_OP_SET) {
-            refuse_absent(work, action, item, stack);
+            kv_dynamo_refuse_exactly(
+                work,
+                "The provided expression refers to an attribute that does not exist in the item");
         }
         ascend(&editor, target->n_shared);
         if (!place(&editor, target, value) ||
@@ -219,6 +197,19 @@ bool kv_dynamo_update_creates(const struct kv_dynamo_program *update)
         creates = op != KV_DYNAMO_OP_REMOVE && op != KV_DYNAMO_OP_DELETE;
     }
     return creates;
+}
+
+bool kv_dynamo_update_copies(const struct kv_dynamo_program *update, struct kv_slice name)
+{
+    for (size_t i = 0; update && i < update->n_targets; i++) {
+        const struct kv_dynamo_instruction *action = &update->code[update->targets[i].action];
+
+        if (action->op == KV_DYNAMO_OP_SET &&
+            kv_slice_equal(*kv_dynamo_path_root(update, i), name)) {
+            return action[-1].op == KV_DYNAMO_OP_PATH;
+        }
+    }
+    return false;
 }
 
 static const struct kv_dynamo_value *keep_targets(struct kv_dynamo_work *work,

@@ -23,6 +23,21 @@ bool kv_dynamo_fail(struct kv_dynamo_work *work,
 
     if (kv_dynamo_ok(work)) {
         work->error = error;
+        work->is_exact = false;
+        va_start(arguments, format);
+        (void)vsnprintf(work->message, sizeof work->message, format, arguments);
+        va_end(arguments);
+    }
+    return false;
+}
+
+bool kv_dynamo_refuse_exactly(struct kv_dynamo_work *work, const char *format, ...)
+{
+    va_list arguments;
+
+    if (kv_dynamo_ok(work)) {
+        work->error = KV_DYNAMO_VALIDATION;
+        work->is_exact = true;
         va_start(arguments, format);
         (void)vsnprintf(work->message, sizeof work->message, format, arguments);
         va_end(arguments);

@@ -53,9 +53,21 @@ struct kv_dynamo_work {
     bool (*has_grown)(struct kv_dynamo_work *work);
     uint64_t looked_bytes; /* by expressions; the caller resets it for each item */
     bool is_strict;        /* refuses what Amazon refuses, although kvd could serve it */
+    bool is_exact;         /* the error is of kv_dynamo_refuse_exactly() */
     enum kv_dynamo_error error;
     char message[KV_DYNAMO_MESSAGE_BYTES];
 };
+
+/* Amazon's texts, or their beginnings, that several files use. */
+#define KV_DYNAMO_INVALID "One or more parameter values were invalid: "
+#define KV_DYNAMO_TOO_LARGE "Item size has exceeded the maximum allowed size"
+#define KV_DYNAMO_UPDATE_TOO_LARGE "Item size to update has exceeded the maximum allowed size"
+#define KV_DYNAMO_UPDATE_TOO_DEEP "Nesting Levels have exceeded supported limits"
+#define KV_DYNAMO_TOO_DEEP \
+    KV_DYNAMO_UPDATE_TOO_DEEP ": Attributes in the item have nested levels beyond supported limit"
+#define KV_DYNAMO_TWICE_IN_BATCH "Provided list of item keys contains duplicates"
+#define KV_DYNAMO_TWICE_IN_TRANSACTION \
+    "Transaction request cannot include multiple operations on one item"
 
 /* The arguments of "%.*s" for a slice of the client's. */
 #define KV_DYNAMO_SHOW(slice)                                                           \
@@ -73,6 +85,9 @@ bool kv_dynamo_fail(struct kv_dynamo_work *work,
                     const char *format,
                     ...) KV_PRINTF(3, 4);
 #define kv_dynamo_refuse(work, ...) kv_dynamo_fail((work), KV_DYNAMO_VALIDATION, __VA_ARGS__)
+/* The same for an error that depends on the data. Programs compare its text with Amazon's for
+ * equality, so no caller adds to it. */
+bool kv_dynamo_refuse_exactly(struct kv_dynamo_work *work, const char *format, ...) KV_PRINTF(2, 3);
 bool kv_dynamo_fail_memory(struct kv_dynamo_work *work);
 
 /* Returns count * size bytes, which are not cleared. */

@@ -30,8 +30,7 @@ static void add_deletion(struct kv_dynamo_txn *txn,
     kv_dynamo_txn_delete(txn, row->key);
     for (size_t i = 0; i < table->n_indexes; i++) {
         const struct kv_dynamo_order order = {table, &table->indexes[i]};
-        const struct kv_slice entry =
-            kv_dynamo_entry_key(&txn->task->work, order, item, row->key, false);
+        const struct kv_slice entry = kv_dynamo_entry_key(&txn->task->work, order, item, row->key);
 
         if (entry.size > 0) {
             kv_dynamo_txn_delete(txn, entry);

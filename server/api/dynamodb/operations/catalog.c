@@ -109,14 +109,6 @@ parse(struct kv_dynamo_task *task, struct kv_slice name, const struct kv_dynamo_
     return NULL;
 }
 
-static void fail_not_found(struct kv_dynamo_task *task, struct kv_slice name)
-{
-    kv_dynamo_fail(&task->work,
-                   KV_DYNAMO_NOT_FOUND,
-                   "Requested resource not found: Table: %.*s not found",
-                   KV_DYNAMO_SHOW(name));
-}
-
 static struct kv_dynamo_cached *load(struct kv_dynamo_task *task, struct kv_slice name)
 {
     struct kv_dynamo_service *service = task->service;
@@ -125,7 +117,10 @@ static struct kv_dynamo_cached *load(struct kv_dynamo_task *task, struct kv_slic
 
     kv_dynamo_txn_get(&txn, kv_dynamo_definition_key(task, name));
     if (!kv_dynamo_txn_run(&txn) || txn.results->count == 0) {
-        fail_not_found(task, name);
+        kv_dynamo_fail(&task->work,
+                       KV_DYNAMO_NOT_FOUND,
+                       "Requested resource not found: Table: %.*s not found",
+                       KV_DYNAMO_SHOW(name));
         return NULL;
     }
     cached = find(service, name);
@@ -178,8 +173,10 @@ static struct kv_dynamo_use *use_live(struct kv_dynamo_task *task,
 {
     struct kv_dynamo_use *use = kv_dynamo_use_any(task, kv_dynamo_table_name(&task->work, name));
 
-    if (use && use->table->job == KV_DYNAMO_DROP_TABLE) {
-        fail_not_found(task, use->table->name);
+    /* Amazon does not name the table to a request for items. */
+    if (use ? use->table->job == KV_DYNAMO_DROP_TABLE : task->work.error == KV_DYNAMO_NOT_FOUND) {
+        task->work.error = KV_DYNAMO_OK;
+        kv_dynamo_fail(&task->work, KV_DYNAMO_NOT_FOUND, "Requested resource not found");
         return NULL;
     }
     if (use) {

@@ -36,31 +36,24 @@ void kv_dynamo_check_item(struct kv_dynamo_work *work,
 {
     const struct kv_dynamo_table *table = action->use->table;
     const uint64_t bytes = kv_dynamo_item_bytes(item);
+    const char *too_large =
+        action->verb == KV_DYNAMO_UPDATE ? KV_DYNAMO_UPDATE_TOO_LARGE : KV_DYNAMO_TOO_LARGE;
     const struct kv_arena mark = work->arena;
 
     if (bytes > KV_DYNAMO_ITEM_BYTES_MAX) {
-        kv_dynamo_refuse(work,
-                         "Item size %shas exceeded the maximum allowed size: %" PRIu64
-                         " of %d bytes",
-                         action->verb == KV_DYNAMO_UPDATE ? "to update " : "",
-                         bytes,
-                         KV_DYNAMO_ITEM_BYTES_MAX);
+        kv_dynamo_refuse_exactly(work, "%s", too_large);
     }
     for (size_t i = 0; i < table->n_indexes; i++) {
         const struct kv_dynamo_order order = {table, &table->indexes[i]};
 
         if (is_maintained(order) && sets_key(action, order.index)) {
-            kv_dynamo_entry_key(work, order, item, action->key, true);
+            kv_dynamo_check_entry(work, order, item, action->update);
         }
         if (work->is_strict && order.index->is_local &&
             kv_dynamo_attribute(item, order.index->schema.at[1].name) &&
             bytes + kv_dynamo_item_bytes(kv_dynamo_projected(work, order, item)) >
                 KV_DYNAMO_ITEM_BYTES_MAX) {
-            kv_dynamo_refuse(work,
-                             "Item size has exceeded the maximum allowed size: an item and its "
-                             "projection into the local index %.*s have at most %d bytes together",
-                             KV_DYNAMO_SHOW(order.index->name),
-                             KV_DYNAMO_ITEM_BYTES_MAX);
+            kv_dynamo_refuse_exactly(work, "%s", too_large);
         }
     }
     kv_arena_rewind(&work->arena, &mark);
@@ -204,9 +197,9 @@ add_entries(struct kv_dynamo_txn *txn, const struct kv_dynamo_action *action, ui
     for (size_t i = 0; i < table->n_indexes; i++) {
         const struct kv_dynamo_order order = {table, &table->indexes[i]};
         const struct kv_slice old_key =
-            kv_dynamo_entry_key(&task->work, order, action->before, action->key, false);
+            kv_dynamo_entry_key(&task->work, order, action->before, action->key);
         const struct kv_slice new_key =
-            kv_dynamo_entry_key(&task->work, order, action->after, action->key, false);
+            kv_dynamo_entry_key(&task->work, order, action->after, action->key);
         const bool has_moved = !kv_slice_equal(old_key, new_key);
 
         if (!is_maintained(order)) {
@@ -348,7 +341,7 @@ static bool add_actions(struct kv_dynamo_txn *txn, struct kv_dynamo_write *write
         has_failure = has_failure || action->failure != KV_DYNAMO_OK;
         bytes += write->is_transaction && !has_failure ? kv_dynamo_item_bytes(action->after) : 0;
         if (bytes > KV_DYNAMO_TRANSACTION_BYTES_MAX) {
-            kv_dynamo_refuse(work, "The items of TransactItems exceed 4 MB together: write fewer");
+            continue; /* the message has the sum of all */
         }
         if (!has_failure && !write->is_repetition && !add_if_fits(txn, write, i, is_blind)) {
             break;
@@ -360,6 +353,10 @@ static bool add_actions(struct kv_dynamo_txn *txn, struct kv_dynamo_write *write
         if (!txn->wants_previous) {
             count_item(write, action);
         }
+    }
+    if (bytes > KV_DYNAMO_TRANSACTION_BYTES_MAX) {
+        kv_dynamo_refuse_exactly(
+            work, "Transaction payload size cannot exceed 4MB. Payload Size: %" PRIu64, bytes);
     }
     return !has_failure && kv_dynamo_ok(work);
 }

@@ -43,6 +43,7 @@ struct kv_dynamo_write {
     struct kv_dynamo_action *actions;
     size_t count;
     bool is_transaction;
+    bool is_batch; /* BatchWriteItem */
     bool wants_before;
     struct kv_slice token_key; /* empty: there is no token */
     uint8_t request_hash[8];

@@ -28,10 +28,10 @@ void kv_dynamo_set_key(struct kv_dynamo_work *work,
         work, (struct kv_dynamo_order){.table = gets[i].use->table}, attributes);
     for (size_t j = 0; j < i; j++) {
         if (kv_slice_equal(gets[j].key, gets[i].key)) {
-            kv_dynamo_refuse(
-                work,
-                "Provided list of item keys contains duplicates: one item is read again by %.*s",
-                KV_DYNAMO_SHOW(gets[i].key_json->text));
+            kv_dynamo_refuse_exactly(work,
+                                     gets[i].weight == KV_DYNAMO_TRANSACTIONAL
+                                         ? KV_DYNAMO_TWICE_IN_TRANSACTION
+                                         : KV_DYNAMO_TWICE_IN_BATCH);
         }
     }
 }
@@ -50,9 +50,13 @@ static void read_key(struct kv_dynamo_work *work,
 static void read_get(struct kv_dynamo_task *task,
                      struct kv_dynamo_get *gets,
                      size_t i,
-                     struct kv_dynamo_list object)
+                     struct kv_dynamo_list object,
+                     bool is_transactional)
 {
     gets[i] = read_options(&task->work, object);
+    if (is_transactional) {
+        gets[i].weight = KV_DYNAMO_TRANSACTIONAL;
+    }
     gets[i].use = kv_dynamo_use_table(task, object);
     read_key(&task->work, gets, i, kv_dynamo_need(&task->work, object, "Key"));
 }
@@ -100,7 +104,7 @@ void kv_dynamo_get_item(struct kv_dynamo_task *task)
     struct kv_dynamo_get get;
 
     kv_dynamo_capacity_begin(task);
-    read_get(task, &get, 0, task->request);
+    read_get(task, &get, 0, task->request, false);
     result = get.use ? kv_dynamo_fetch(task, &get, 1, 0) : NULL;
     if (result) {
         kv_dynamo_put_fetched(task, "Item", &get, result->rows);
@@ -146,9 +150,9 @@ void kv_dynamo_get_transaction(struct kv_dynamo_task *task)
         read_get(task,
                  gets,
                  i,
-                 kv_dynamo_object(
-                     work, kv_dynamo_need(work, kv_dynamo_object(work, &list.at[i]), "Get")));
-        gets[i].weight = KV_DYNAMO_TRANSACTIONAL;
+                 kv_dynamo_object(work,
+                                  kv_dynamo_need(work, kv_dynamo_object(work, &list.at[i]), "Get")),
+                 true);
         kv_dynamo_cancel_for_key(task, i, list.count);
     }
     if (kv_dynamo_ok(work)) {

@@ -18,7 +18,7 @@ struct kv_dynamo_get {
     const struct kv_dynamo_program *filter, *projection;
     enum kv_dynamo_weight weight;
     struct kv_slice key;
-    const struct kv_dynamo_json *key_json; /* the Key or the Statement */
+    const struct kv_dynamo_json *key_json; /* the Key of a batch */
     const struct kv_dynamo_json *member;   /* of RequestItems */
 };
 

@@ -186,8 +186,7 @@ static void add_item(struct kv_dynamo_txn *txn,
         const struct kv_dynamo_order order = {table, &table->indexes[i]};
 
         if (sets_expiry || (fills && order.index->number == table->job_index)) {
-            const struct kv_slice entry =
-                kv_dynamo_entry_key(&task->work, order, item, row->key, false);
+            const struct kv_slice entry = kv_dynamo_entry_key(&task->work, order, item, row->key);
 
             if (entry.size > 0) {
                 kv_dynamo_txn_put(&inner, entry, row->key, until_ms);

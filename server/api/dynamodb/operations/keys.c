@@ -6,6 +6,11 @@
 #include <xxhash.h>
 
 #define MISMATCH "The provided key element does not match the schema"
+#define MISSING KV_DYNAMO_INVALID "Missing the key "
+#define WRONG_TYPE KV_DYNAMO_INVALID "Type mismatch for "
+#define NOT_VALID "One or more parameter values are not valid. "
+#define EMPTY "The AttributeValue for a key attribute cannot contain an empty %s value."
+#define UPDATED "The update expression attempted to update "
 
 enum { ORDER_BYTES_MAX = 2, HASH_BYTES = 8, LENGTH_BYTES = 2 };
 
@@ -136,43 +141,138 @@ fits(const struct kv_dynamo_schema *schema, size_t position, const struct kv_dyn
            value->bytes.size <= key_bytes_max[kv_dynamo_role_at(schema, position)];
 }
 
-bool kv_dynamo_check_key(struct kv_dynamo_work *work,
+/* Where the value of a key attribute is from. Amazon's texts differ by that. */
+enum source { KEY, CONDITION, NEW_ITEM, UPDATE, COPY /* an update, from another attribute */ };
+
+static void refuse_type(struct kv_dynamo_work *work,
+                        struct kv_dynamo_order order,
+                        const struct kv_dynamo_key_attribute *key,
+                        const struct kv_dynamo_value *value,
+                        enum source source)
+{
+    const char *wanted = kv_dynamo_type_names[key->type];
+    const char *found = value ? kv_dynamo_type_names[value->type] : "missing";
+    const struct kv_slice owner = order.index ? order.index->name : order.table->name;
+
+    if (source == KEY) {
+        kv_dynamo_refuse_exactly(work, MISMATCH);
+    } else if (source == CONDITION) {
+        kv_dynamo_refuse(work,
+                         MISMATCH " of %.*s: %.*s must have type %s, and is %s",
+                         KV_DYNAMO_SHOW(owner),
+                         KV_DYNAMO_SHOW(key->name),
+                         wanted,
+                         found);
+    } else if (source == COPY) {
+        kv_dynamo_refuse_exactly(work, UPDATED "the secondary index key to unsupported type");
+    } else if (order.index) {
+        kv_dynamo_refuse_exactly(work,
+                                 WRONG_TYPE
+                                 "Index Key %.*s Expected: %s Actual: %s IndexName: %.*s",
+                                 KV_DYNAMO_SHOW(key->name),
+                                 wanted,
+                                 found,
+                                 KV_DYNAMO_SHOW(owner));
+    } else if (value) {
+        kv_dynamo_refuse_exactly(work,
+                                 WRONG_TYPE "key %.*s expected: %s actual: %s",
+                                 KV_DYNAMO_SHOW(key->name),
+                                 wanted,
+                                 found);
+    } else {
+        kv_dynamo_refuse_exactly(work, MISSING "%.*s in the item", KV_DYNAMO_SHOW(key->name));
+    }
+}
+
+static void refuse_empty(struct kv_dynamo_work *work,
+                         struct kv_dynamo_order order,
+                         const struct kv_dynamo_key_attribute *key,
+                         enum source source)
+{
+    const char *type = key->type == KV_DYNAMO_S ? "string" : "binary";
+
+    if (!order.index) {
+        kv_dynamo_refuse_exactly(
+            work, NOT_VALID EMPTY " Key: %.*s", type, KV_DYNAMO_SHOW(key->name));
+    } else if (source >= UPDATE) {
+        kv_dynamo_refuse_exactly(work,
+                                 NOT_VALID UPDATED
+                                 "a secondary index key to a value that is not supported. " EMPTY,
+                                 type);
+    } else {
+        kv_dynamo_refuse_exactly(
+            work,
+            NOT_VALID "A value specified for a secondary index key is not supported. " EMPTY
+                      " IndexName: %.*s, IndexKey: %.*s",
+            type,
+            KV_DYNAMO_SHOW(order.index->name),
+            KV_DYNAMO_SHOW(key->name));
+    }
+}
+
+/* Refuses a value that does not fit. Amazon's "of2048" lacks the space. */
+static void refuse_value(struct kv_dynamo_work *work,
+                         struct kv_dynamo_order order,
+                         size_t position,
+                         const struct kv_dynamo_value *value,
+                         enum source source)
+{
+    const struct kv_dynamo_schema *schema = kv_dynamo_schema_of(order);
+    const struct kv_dynamo_key_attribute *key = &schema->at[position];
+    const size_t bytes_max = key_bytes_max[kv_dynamo_role_at(schema, position)];
+
+    if (!value || value->type != key->type) {
+        refuse_type(work, order, key, value, source);
+    } else if (value->bytes.size == 0) {
+        refuse_empty(work, order, key, source);
+    } else if (source >= UPDATE) {
+        kv_dynamo_refuse_exactly(work,
+                                 UPDATED "the secondary index key beyond allowed size limits");
+    } else if (order.index && source == NEW_ITEM) {
+        kv_dynamo_refuse_exactly(work,
+                                 KV_DYNAMO_INVALID
+                                 "Size limit exceeded for Index Key %.*s Actual Size: %zu bytes "
+                                 "Max Size: %zu bytes IndexName: %.*s",
+                                 KV_DYNAMO_SHOW(key->name),
+                                 value->bytes.size,
+                                 bytes_max,
+                                 KV_DYNAMO_SHOW(order.index->name));
+    } else {
+        kv_dynamo_refuse_exactly(
+            work,
+            KV_DYNAMO_INVALID "%s%zu bytes",
+            position < schema->n_partition
+                ? "Size of hashkey has exceeded the maximum size limit of"
+                : "Aggregated size of all range keys has exceeded the size limit of ",
+            bytes_max);
+    }
+}
+
+void kv_dynamo_check_key(struct kv_dynamo_work *work,
                          struct kv_dynamo_order order,
                          size_t position,
                          const struct kv_dynamo_value *value)
 {
-    const struct kv_dynamo_schema *schema = kv_dynamo_schema_of(order);
-    const struct kv_dynamo_key_attribute *key = &schema->at[position];
-    const struct kv_slice owner = order.index ? order.index->name : order.table->name;
-
-    if (fits(schema, position, value)) {
-        return true;
+    if (!fits(kv_dynamo_schema_of(order), position, value)) {
+        refuse_value(work, order, position, value, CONDITION);
     }
-    if (!value || value->type != key->type) {
-        return kv_dynamo_refuse(work,
-                                MISMATCH " of %.*s: %.*s "
-                                         "must have type %s, and is %s",
-                                KV_DYNAMO_SHOW(owner),
-                                KV_DYNAMO_SHOW(key->name),
-                                kv_dynamo_type_names[key->type],
-                                value ? kv_dynamo_type_names[value->type] : "missing");
-    }
-    return kv_dynamo_refuse(
-        work,
-        "The key attribute %.*s of %.*s has %zu bytes: it must not be empty, or have more than %zu",
-        KV_DYNAMO_SHOW(key->name),
-        KV_DYNAMO_SHOW(owner),
-        value->bytes.size,
-        key_bytes_max[kv_dynamo_role_at(schema, position)]);
 }
 
-enum strictness { ANY, FIT_IF_PRESENT, REQUIRED };
+/* Which values that do not fit are errors. */
+struct rule {
+    enum { ANY, FIT_IF_PRESENT, REQUIRED } strictness;
+    enum source source;
+    const struct kv_dynamo_program *update; /* of UPDATE */
+};
+
+static const struct rule for_keys = {.strictness = REQUIRED, .source = KEY};
+static const struct rule for_conditions = {.strictness = REQUIRED, .source = CONDITION};
 
 /* Checks the sizes of an index's keys of several attributes. Each value fits its attribute. */
 static bool fit_together(struct kv_dynamo_work *work,
                          struct kv_dynamo_order order,
                          const struct kv_dynamo_key_values *values,
-                         enum strictness strictness)
+                         const struct rule *rule)
 {
     const struct kv_dynamo_schema *schema = &order.index->schema;
     size_t bytes[] = {0, 0};
@@ -186,7 +286,7 @@ static bool fit_together(struct kv_dynamo_work *work,
         if (bytes[role] <= key_bytes_max[role]) {
             continue;
         }
-        if (strictness != ANY) {
+        if (rule->strictness != ANY) {
             kv_dynamo_refuse(work,
                              "The %s attributes of index %.*s have %zu bytes up to %.*s: their "
                              "size limit is %zu together",
@@ -204,7 +304,7 @@ static bool fit_together(struct kv_dynamo_work *work,
 static bool all_fit(struct kv_dynamo_work *work,
                     struct kv_dynamo_order order,
                     const struct kv_dynamo_key_values *values,
-                    enum strictness strictness)
+                    const struct rule *rule)
 {
     const struct kv_dynamo_schema *schema = kv_dynamo_schema_of(order);
     bool do_fit = true;
@@ -213,13 +313,15 @@ static bool all_fit(struct kv_dynamo_work *work,
         if (fits(schema, i, values->at[i])) {
             continue;
         }
-        if (strictness == REQUIRED || (strictness == FIT_IF_PRESENT && values->at[i])) {
-            kv_dynamo_check_key(work, order, i, values->at[i]);
+        if (rule->strictness == REQUIRED || (rule->strictness == FIT_IF_PRESENT && values->at[i])) {
+            const bool is_copy = kv_dynamo_update_copies(rule->update, schema->at[i].name);
+
+            refuse_value(work, order, i, values->at[i], is_copy ? COPY : rule->source);
         }
         do_fit = false;
     }
     return do_fit && (!order.index || !kv_dynamo_is_composite(schema) ||
-                      fit_together(work, order, values, strictness));
+                      fit_together(work, order, values, rule));
 }
 
 static struct kv_slice ordered_bytes(const struct kv_dynamo_value *value, uint8_t *room)
@@ -285,7 +387,7 @@ struct kv_dynamo_span kv_dynamo_prefix_span(struct kv_dynamo_work *work,
                                             const struct kv_dynamo_key_values *values)
 {
     return kv_dynamo_prefixed(
-        work, all_fit(work, order, values, REQUIRED) ? encode(work, order, values) : none);
+        work, all_fit(work, order, values, &for_conditions) ? encode(work, order, values) : none);
 }
 
 struct kv_dynamo_span kv_dynamo_key_span(struct kv_dynamo_work *work,
@@ -293,7 +395,7 @@ struct kv_dynamo_span kv_dynamo_key_span(struct kv_dynamo_work *work,
                                          const struct kv_dynamo_key_values *values)
 {
     const struct kv_slice key =
-        all_fit(work, order, values, REQUIRED) ? encode(work, order, values) : none;
+        all_fit(work, order, values, &for_conditions) ? encode(work, order, values) : none;
 
     if (values->count == kv_dynamo_schema_of(order)->n_partition) {
         return kv_dynamo_prefixed(work, key);
@@ -309,7 +411,7 @@ struct kv_dynamo_span kv_dynamo_key_span(struct kv_dynamo_work *work,
 static struct kv_slice prefix_of(struct kv_dynamo_work *work,
                                  struct kv_dynamo_order order,
                                  const struct kv_dynamo_value *item,
-                                 enum strictness strictness)
+                                 const struct rule *rule)
 {
     const struct kv_dynamo_schema *schema = kv_dynamo_schema_of(order);
     struct kv_dynamo_key_values values = {.count = schema->count};
@@ -317,29 +419,38 @@ static struct kv_slice prefix_of(struct kv_dynamo_work *work,
     for (size_t i = 0; i < values.count; i++) {
         values.at[i] = kv_dynamo_attribute(item, schema->at[i].name);
     }
-    return all_fit(work, order, &values, strictness) ? encode(work, order, &values) : none;
+    return all_fit(work, order, &values, rule) ? encode(work, order, &values) : none;
 }
 
 struct kv_slice kv_dynamo_item_key(struct kv_dynamo_work *work,
                                    const struct kv_dynamo_table *table,
                                    const struct kv_dynamo_value *item)
 {
-    return prefix_of(work, (struct kv_dynamo_order){.table = table}, item, REQUIRED);
+    return prefix_of(work, (struct kv_dynamo_order){.table = table}, item, &for_keys);
+}
+
+struct kv_slice kv_dynamo_new_item_key(struct kv_dynamo_work *work,
+                                       const struct kv_dynamo_table *table,
+                                       const struct kv_dynamo_value *item)
+{
+    static const struct rule rule = {.strictness = REQUIRED, .source = NEW_ITEM};
+
+    return prefix_of(work, (struct kv_dynamo_order){.table = table}, item, &rule);
 }
 
 static struct kv_slice entry_key(struct kv_dynamo_work *work,
                                  struct kv_dynamo_order order,
                                  const struct kv_dynamo_value *item,
                                  struct kv_slice item_key,
-                                 enum strictness strictness)
+                                 const struct rule *rule)
 {
-    const struct kv_slice prefix = prefix_of(work, order, item, strictness);
+    const struct kv_slice prefix = prefix_of(work, order, item, rule);
     uint8_t tail[sizeof sort_key_end + 2 * (size_t)HASH_BYTES];
     uint8_t *at = append(tail, kv_slice_of(sort_key_end, sizeof sort_key_end));
     const XXH128_hash_t hash = XXH3_128bits(item_key.data, item_key.size);
     const bool is_too_long = prefix.size + sizeof tail >= KV_KEY_BYTES_MAX;
 
-    if (is_too_long && strictness != ANY) {
+    if (is_too_long && rule->strictness != ANY) {
         kv_dynamo_refuse(
             work,
             "The key attribute %.*s is too long for index %.*s: each zero byte counts twice",
@@ -356,16 +467,31 @@ static struct kv_slice entry_key(struct kv_dynamo_work *work,
 struct kv_slice kv_dynamo_entry_key(struct kv_dynamo_work *work,
                                     struct kv_dynamo_order order,
                                     const struct kv_dynamo_value *item,
-                                    struct kv_slice item_key,
-                                    bool is_new)
+                                    struct kv_slice item_key)
 {
-    return entry_key(work, order, item, item_key, is_new ? FIT_IF_PRESENT : ANY);
+    return entry_key(work, order, item, item_key, &(struct rule){.strictness = ANY});
+}
+
+void kv_dynamo_check_entry(struct kv_dynamo_work *work,
+                           struct kv_dynamo_order order,
+                           const struct kv_dynamo_value *item,
+                           const struct kv_dynamo_program *update)
+{
+    entry_key(work,
+              order,
+              item,
+              none,
+              &(struct rule){FIT_IF_PRESENT, update ? UPDATE : NEW_ITEM, update});
 }
 
 bool kv_dynamo_is_key_mismatch(const struct kv_dynamo_work *work)
 {
-    return work->error == KV_DYNAMO_VALIDATION &&
-           kv_slice_has_prefix(kv_slice_str(work->message), kv_slice_str(MISMATCH));
+    const struct kv_slice text =
+        kv_slice_str(work->error == KV_DYNAMO_VALIDATION ? work->message : "");
+
+    return kv_slice_has_prefix(text, kv_slice_str(MISMATCH)) ||
+           kv_slice_has_prefix(text, kv_slice_str(MISSING)) ||
+           kv_slice_has_prefix(text, kv_slice_str(WRONG_TYPE));
 }
 
 struct kv_slice kv_dynamo_exact_key(struct kv_dynamo_work *work,
@@ -379,8 +505,8 @@ struct kv_slice kv_dynamo_exact_key(struct kv_dynamo_work *work,
 
         if (!kv_dynamo_is_key(&order.table->schema, name) &&
             !kv_dynamo_is_key(kv_dynamo_schema_of(order), name)) {
-            kv_dynamo_refuse(work, MISMATCH ": %.*s is no key attribute", KV_DYNAMO_SHOW(name));
+            kv_dynamo_refuse_exactly(work, MISMATCH);
         }
     }
-    return order.index ? entry_key(work, order, attributes, key, REQUIRED) : key;
+    return order.index ? entry_key(work, order, attributes, key, &for_keys) : key;
 }

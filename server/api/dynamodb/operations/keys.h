@@ -51,8 +51,8 @@ struct kv_dynamo_key_values {
     size_t count;
 };
 
-/* Checks a value for the attribute at this position of the key schema. */
-bool kv_dynamo_check_key(struct kv_dynamo_work *work,
+/* Checks the value of a condition on the attribute at this position of the key schema. */
+void kv_dynamo_check_key(struct kv_dynamo_work *work,
                          struct kv_dynamo_order order,
                          size_t position,
                          const struct kv_dynamo_value *value);
@@ -68,6 +68,10 @@ struct kv_dynamo_span kv_dynamo_prefix_span(struct kv_dynamo_work *work,
 struct kv_slice kv_dynamo_item_key(struct kv_dynamo_work *work,
                                    const struct kv_dynamo_table *table,
                                    const struct kv_dynamo_value *item);
+/* The same for an item that is put, with errors that name the attribute. */
+struct kv_slice kv_dynamo_new_item_key(struct kv_dynamo_work *work,
+                                       const struct kv_dynamo_table *table,
+                                       const struct kv_dynamo_value *item);
 /* The same for Key and ExclusiveStartKey, which have just the key attributes of the table and of
  * the index. Returns the key in this order. */
 struct kv_slice kv_dynamo_exact_key(struct kv_dynamo_work *work,
@@ -76,12 +80,17 @@ struct kv_slice kv_dynamo_exact_key(struct kv_dynamo_work *work,
 /* Tells whether the error is a key attribute that is missing, unknown, or of the wrong type. */
 bool kv_dynamo_is_key_mismatch(const struct kv_dynamo_work *work);
 /* Returns the key of an item's entry. It is empty if the item is NULL, or does not fit the index.
- * is_new: an attribute that is present must fit. */
+ */
 struct kv_slice kv_dynamo_entry_key(struct kv_dynamo_work *work,
                                     struct kv_dynamo_order order,
                                     const struct kv_dynamo_value *item,
-                                    struct kv_slice item_key,
-                                    bool is_new);
+                                    struct kv_slice item_key);
+/* Refuses a new item with a key attribute that does not fit the index. update: what has made the
+ * item, or NULL. */
+void kv_dynamo_check_entry(struct kv_dynamo_work *work,
+                           struct kv_dynamo_order order,
+                           const struct kv_dynamo_value *item,
+                           const struct kv_dynamo_program *update);
 
 /* --- key_condition.c --- */
 /* Returns the keys for which all terms hold. The terms are of different attributes, in any order.

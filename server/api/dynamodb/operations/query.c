@@ -152,7 +152,10 @@ static void apply_start_key(struct page *page, uint8_t *room)
         kv_slice_compare(key, page->piece.span.end) >= 0) {
         kv_dynamo_refuse(work, "It is outside of the key condition or the Segment");
     }
-    if (work->error == KV_DYNAMO_VALIDATION) {
+    if (kv_dynamo_is_key_mismatch(work)) {
+        work->error = KV_DYNAMO_OK;
+        kv_dynamo_refuse_exactly(work, "The provided starting key is invalid");
+    } else if (work->error == KV_DYNAMO_VALIDATION && !work->is_exact) {
         memcpy(room, work->message, sizeof work->message);
         work->error = KV_DYNAMO_OK;
         kv_dynamo_refuse(work,
@@ -206,9 +209,8 @@ static void take_row(struct page *page, const struct kv_dynamo_row *row, struct 
     const struct kv_dynamo_value *item = kv_dynamo_stored(work, page->order.table, row);
 
     page->stored_bytes += row->key.size + row->value.size;
-    if (item &&
-        (!page->order.index ||
-         kv_slice_equal(kv_dynamo_entry_key(work, page->order, item, row->key, false), entry))) {
+    if (item && (!page->order.index ||
+                 kv_slice_equal(kv_dynamo_entry_key(work, page->order, item, row->key), entry))) {
         take_item(page, item, row->value);
         page->last_key = page->order.index ? entry : row->key;
     } else if (++page->n_skipped == SKIPPED_MAX) {

@@ -40,7 +40,8 @@ void kv_dynamo_add_action(struct kv_dynamo_write *write, struct kv_dynamo_action
     const struct kv_slice *name;
 
     if (action->verb == KV_DYNAMO_PUT) {
-        action->key = kv_dynamo_item_key(work, table, action->given);
+        action->key = (write->is_batch ? kv_dynamo_item_key
+                                       : kv_dynamo_new_item_key)(work, table, action->given);
         kv_dynamo_check_item(work, action, action->given);
     } else {
         action->key =
@@ -48,22 +49,17 @@ void kv_dynamo_add_action(struct kv_dynamo_write *write, struct kv_dynamo_action
     }
     for (size_t i = 0; (name = kv_dynamo_path_root(action->update, i)); i++) {
         if (kv_dynamo_is_key(&table->schema, *name)) {
-            kv_dynamo_refuse(work,
-                             "Cannot update attribute %.*s. This attribute is part of the key",
-                             KV_DYNAMO_SHOW(*name));
+            kv_dynamo_refuse_exactly(
+                work,
+                KV_DYNAMO_INVALID "Cannot update attribute %.*s. This attribute is part of the key",
+                KV_DYNAMO_SHOW(*name));
         }
     }
     for (size_t i = 0; i < write->count; i++) {
         if (kv_slice_equal(write->actions[i].key, action->key)) {
-            kv_dynamo_refuse(
-                work,
-                "%s: actions %zu and %zu have the same key in %.*s",
-                write->is_transaction
-                    ? "Transaction request cannot include multiple operations on one item"
-                    : "Provided list of item keys contains duplicates",
-                i + 1,
-                write->count + 1,
-                KV_DYNAMO_SHOW(table->name));
+            kv_dynamo_refuse_exactly(work,
+                                     write->is_transaction ? KV_DYNAMO_TWICE_IN_TRANSACTION
+                                                           : KV_DYNAMO_TWICE_IN_BATCH);
         }
     }
     write->actions[write->count++] = *action;
@@ -308,6 +304,7 @@ void kv_dynamo_write_batch(struct kv_dynamo_task *task)
         kv_dynamo_object(work, kv_dynamo_need(work, task->request, "RequestItems"));
     struct kv_dynamo_write write = kv_dynamo_begin_write(task, KV_DYNAMO_BATCH_WRITES_MAX);
 
+    write.is_batch = true;
     if (tables.count == 0) {
         kv_dynamo_refuse(work, "RequestItems is empty");
     }

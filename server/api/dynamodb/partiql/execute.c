@@ -49,8 +49,7 @@ static struct kv_dynamo_get get_of(struct kv_dynamo_use *use,
     return (struct kv_dynamo_get){.use = use,
                                   .filter = point.has_condition ? statement->where : NULL,
                                   .projection = statement->projection,
-                                  .weight = statement->weight,
-                                  .key_json = statement->source};
+                                  .weight = statement->weight};
 }
 
 void kv_partiql_add_get(struct kv_dynamo_task *task,
@@ -307,7 +306,7 @@ void kv_dynamo_execute_statement(struct kv_dynamo_task *task)
 
 static void name_position(struct kv_dynamo_work *work, size_t i)
 {
-    if (work->error == KV_DYNAMO_VALIDATION) {
+    if (work->error == KV_DYNAMO_VALIDATION && !work->is_exact) {
         struct kv_slice reason;
 
         work->error = KV_DYNAMO_OK;

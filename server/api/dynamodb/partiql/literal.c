@@ -19,7 +19,7 @@ struct container {
 static void check_level(struct kv_partiql_parser *parser, size_t level)
 {
     if (level > KV_DYNAMO_DEPTH_MAX) {
-        kv_partiql_fail(parser, "Nesting Levels have exceeded supported limits");
+        kv_dynamo_refuse_exactly(parser->work, KV_DYNAMO_TOO_DEEP);
     }
 }
 
@@ -52,10 +52,10 @@ static struct kv_slice read_number(struct kv_partiql_parser *parser)
     if (parser->kind != KV_PARTIQL_NUMBER) {
         kv_partiql_fail(parser, "Expected a value");
     }
-    number = kv_dynamo_number_read(parser->work, token, token);
+    number = kv_dynamo_number_read(parser->work, token);
     kv_partiql_advance(parser);
     return is_negative && kv_dynamo_ok(parser->work)
-               ? kv_dynamo_number_sum(parser->work, token, kv_slice_str("0"), number, true)
+               ? kv_dynamo_number_sum(parser->work, kv_slice_str("0"), number, true)
                : number;
 }
 

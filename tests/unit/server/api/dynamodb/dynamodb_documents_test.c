@@ -198,10 +198,8 @@ static void bad_values_are_refused(void **state)
                                           "{'S':'a','N':'1'}",
                                           "{'L':[],'M':{}}",
                                           "{'NULL':false}",
-                                          "{'SS':[]}",
                                           "{'SS':['a','b','a']}",
                                           "{'NS':['1','1.0']}",
-                                          "{'N':'x'}",
                                           "{'L':[null]}",
                                           "{'M':{'':{'S':''}}}",
                                           "{'S':''},'bad':{'S':''}"};
@@ -213,6 +211,10 @@ static void bad_values_are_refused(void **state)
         assert_null(ITEM("{'bad':%s}", invalid[i]));
         assert_refused("bad");
     }
+    assert_null(ITEM("{'bad':{'SS':[]}}"));
+    assert_refused("may not be empty");
+    assert_null(ITEM("{'bad':{'N':'x'}}"));
+    assert_refused("numeric value: x");
     for (EACH(i, misshapen)) {
         assert_null(ITEM("{'bad':%s}", misshapen[i]));
         assert_error(KV_DYNAMO_SERIALIZATION, "bad");
@@ -346,7 +348,7 @@ static void bad_updates_are_refused(void **state)
         assert_refused(rows[i][1]);
     }
     assert_null(UPDATE(item, "%s", "SET a = gone + if_not_exists(other, n)"));
-    assert_refused("does not exist in the item; attribute: gone");
+    assert_refused("does not exist in the item");
     assert_null(UPDATE(item, "%s", "SET a = list_append(n, n)"));
     assert_refused("An operand in the update expression has an incorrect data type");
     assert_null(UPDATE(item, "%s", "REMOVE n.x"));
