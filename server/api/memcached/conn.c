@@ -127,21 +127,48 @@ static void name_command(const struct kv_net_request *request,
     *ret_bytes = is_group ? *ret_bytes : call->sent_bytes;
 }
 
+/* NULL: no memory. */
+static struct kv_pipeline_command *
+next_command(struct kv_conn *conn, const struct kv_memcached_call *former, struct kv_slice bytes)
+{
+    struct kv_net_batch *batch = kv_net_thread_batch(conn->thread);
+
+    return new_command(
+        batch,
+        batch ? kv_memcached_continue(former, &client_of(conn)->host, bytes, &batch->arena) : NULL);
+}
+
 static int
 follow_up(struct kv_conn *conn, struct kv_pipeline_command *former, struct kv_slice bytes)
 {
-    struct kv_net_batch *batch = kv_net_thread_batch(conn->thread);
-    struct kv_memcached_call *call =
-        batch ? kv_memcached_continue(
-                    former->request.owner, &client_of(conn)->host, bytes, &batch->arena)
-              : NULL;
-    struct kv_pipeline_command *next = new_command(batch, call);
+    struct kv_pipeline_command *next = next_command(conn, former->request.owner, bytes);
 
     if (!next) {
         return KV_NO_MEMORY;
     }
     kv_pipeline_follow_up(conn, former, next);
     return 0;
+}
+
+/* No command was taken after the former piece, so the next place follows its answer. */
+static int queue_next_piece(struct kv_conn *conn, const struct kv_memcached_call *former)
+{
+    struct kv_pipeline_command *next = next_command(conn, former, kv_slice_of(NULL, 0));
+    uint64_t place;
+    const int status = next ? kv_pipeline_open_place(conn, &place) : KV_NO_MEMORY;
+
+    if (status == 0) {
+        kv_pipeline_queue(conn, next, place);
+    }
+    return status;
+}
+
+/* A piece of a dump waits until the socket has taken the output before it. */
+static bool is_paused(struct kv_conn *conn, const struct kv_pipeline_command *command)
+{
+    const struct kv_memcached_call *call = command->request.owner;
+
+    return call->is_dump && (kv_pipeline_holds_answers(conn) || kv_pipeline_waits_for_socket(conn));
 }
 
 static void send_last_answer_if_due(struct kv_conn *conn)
@@ -192,6 +219,9 @@ conclude(struct kv_conn *conn, struct kv_pipeline_command *command, struct kv_sl
     if (call->outcome == KV_MEMCACHED_GOES_ON) {
         return follow_up(conn, command, *answer);
     }
+    if (call->outcome == KV_MEMCACHED_PARTIAL) {
+        return queue_next_piece(conn, call);
+    }
     if (call->outcome == KV_MEMCACHED_SPLIT) {
         return split(conn, command);
     }
@@ -201,7 +231,7 @@ conclude(struct kv_conn *conn, struct kv_pipeline_command *command, struct kv_sl
     if (call->outcome == KV_MEMCACHED_FAILED && call->is_partial) {
         kv_memcached_abandon(&client_of(conn)->reader);
     }
-    if (call->outcome == KV_MEMCACHED_FAILED && kv_login_has_ended(conn)) {
+    if (call->outcome == KV_MEMCACHED_FAILED && (call->closes || kv_login_has_ended(conn))) {
         kv_pipeline_close(conn);
     }
     kv_memcached_tally_add(client_of(conn)->tally, call);
@@ -213,6 +243,7 @@ conclude(struct kv_conn *conn, struct kv_pipeline_command *command, struct kv_sl
 static void on_open(struct kv_conn *conn)
 {
     static const struct kv_pipeline_ops ops = {.conclude = conclude,
+                                               .is_paused = is_paused,
                                                .sets_is_short = true,
                                                .may_group = may_group,
                                                .look_ahead = look_ahead,

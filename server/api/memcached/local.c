@@ -17,6 +17,7 @@ void kv_memcached_conn_refresh(struct memcached_conn *client)
     struct kv_memcached_host *host = &client->host;
     const struct kv_directory_user *user = kv_login_of(&client->conn)->user;
 
+    host->epoch_ms = settings->epoch_ms;
     host->value_bytes = settings->value_bytes;
     host->work_elements = user && user->work != 0 ? kv_min_u64(user->work, settings->work_elements)
                                                   : settings->work_elements;
@@ -210,6 +211,7 @@ static int run(struct memcached_conn *client, const struct kv_memcached_call *ca
         return log_in(client, call->login);
     case KV_MEMCACHED_STATS:
     case KV_MEMCACHED_SETTINGS:
+    case KV_MEMCACHED_ITEMS:
         return answer_stats(client, call);
     case KV_MEMCACHED_RESET:
         return reset_stats(client, call);

@@ -106,6 +106,9 @@ int kv_pipeline_send_queued(struct kv_conn *conn) KV_MUST_CHECK;
 bool kv_pipeline_may_take(const struct kv_conn *conn);
 /* While the directory is closed: tells whether the next command stays unread until a tick. */
 bool kv_pipeline_waits_for_users(struct kv_conn *conn);
+/* For `is_paused`: tells whether the socket is full. Then the queue is tried again once it has
+ * taken the output. */
+bool kv_pipeline_waits_for_socket(struct kv_conn *conn);
 /* size: the bytes taken, or an error, which the client hears as a lack of memory. Returns the
  * result of `take`. After a client's mistake, use kv_pipeline_answer() and kv_pipeline_close(). */
 int64_t kv_pipeline_end_take(struct kv_conn *conn, int64_t size, struct kv_error *ret_error);

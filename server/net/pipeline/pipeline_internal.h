@@ -25,6 +25,7 @@ struct kv_pipeline {
     bool awaits_alone;                           /* a command with is_alone is unanswered */
     const struct kv_pipeline_command *last_sent; /* only to compare with */
     bool awaits_tick;                            /* the next command stays unread until a tick */
+    bool awaits_socket;                          /* see kv_pipeline_waits_for_socket() */
     bool closes;                                 /* when the last answer has left */
     bool was_held;          /* the command that was answered last, as in struct kv_op */
     uint16_t write_window;  /* so many writes may be unanswered; 0: any number */

@@ -95,11 +95,21 @@ static bool has_room(const struct kv_conn *conn)
             unread < KV_CONNECTION_OUT_BYTES_MAX && !kv_budget_calls_for(KV_SLOW_CLIENTS));
 }
 
+bool kv_pipeline_waits_for_socket(struct kv_conn *conn)
+{
+    kv_pipeline_of(conn)->awaits_socket = conn->write_under_way;
+    return conn->write_under_way;
+}
+
 void kv_pipeline_fill(struct kv_conn *conn)
 {
     struct kv_pipeline *pipeline = kv_pipeline_of(conn);
     struct kv_pipeline_command *command;
 
+    if (pipeline->awaits_socket) {
+        pipeline->awaits_socket = false;
+        kv_pipeline_wake(conn);
+    }
     if (kv_dlist_is_empty(&pipeline->in_pieces)) {
         return;
     }

@@ -88,6 +88,9 @@ WRONG = [
     b"mg a%s\r\n" % (b" v" * 18), b"mg a Ppath Lpath\r\n", b"ms a\r\n", b"ms a x\r\n",
     b"ms a 1 !\r\nv\r\n", b"ms a 1 MX\r\nv\r\n", b"ms a 1 q\r\nvalue\r\n", b"md a !\r\n",
     b"md a Tx\r\n", b"ma a MX\r\n", b"ma a Dx\r\n", b"me\r\n", b"me absent\r\n",
+    b"lru_crawler\r\n", b"lru_crawler metadump\r\n", b"lru_crawler other all\r\n",
+    b"stats cachedump 1\r\n", b"stats cachedump x 0\r\n", b"stats cachedump 64 0\r\n",
+    b"stats cachedump 63 0\r\n", b"stats detail dump\r\n", b"stats extstore\r\n",
     b"set n 0 0 1\r\n5\r\nma n C4611686018427387904 k\r\nma n C4611686018427387904 N0\r\n",
 ]
 
@@ -358,6 +361,33 @@ def test_a_login_that_has_ended_ends_the_connection(guarded):
         set_user(admin, "gone", logout=True)
         assert client.call(store(b"k", b"gone " + PASSWORD)).startswith(b"SERVER_ERROR this login")
         read_to_end(client.socket)
+
+
+def test_a_dump_has_only_the_keys_that_the_user_may_read(guarded):
+    with log_in(guarded, b"app") as client:
+        client.talk(store(b"app:listed", b""))
+        for command in b"lru_crawler metadump all", b"lru_crawler mgdump 1", b"stats cachedump 1 0":
+            lines = client.talk(command + b"\r\n").splitlines()[:-1]
+            assert any(b"listed" in line for line in lines)
+            assert all(re.match(rb"(key=|mg |ITEM )app(:|%3A)", line) for line in lines)
+    with connect(guarded) as stranger:
+        stranger.send(b"lru_crawler metadump all\r\n")
+        assert stranger.file.read() == UNAUTHENTICATED
+
+
+@pytest.mark.parametrize("rate", [{"requests_per_s": 1}, {"bytes_per_s": 50000}])
+def test_a_rate_delays_the_pieces_of_a_dump(guarded, rate):
+    """The last key is written after the dump has begun, and before its last piece is read."""
+    name = next(iter(rate))
+    prefix = f"app:{name}:".encode()
+    set_user(guarded.admin(), name, password=PASSWORD, grants=grants(b"c/" + prefix), **rate)
+    with log_in(guarded, name.encode()) as slow, log_in(guarded, b"app") as client:
+        client.talk(b"".join(store(prefix + b"%d" % i, b"", more=b" noreply") for i in range(4000)))
+        assert slow.call(b"lru_crawler mgdump all\r\n").startswith(b"mg app:")
+        for _ in range(20):
+            assert client.call(store(b"app:other", b"")) == STORED
+        assert client.call(store(prefix + b"last", b"")) == STORED
+        assert list(iter(slow.read, b"EN\r\n"))[3999:] == [b"mg %slast\r\n" % prefix]
 
 
 def test_a_rate_delays_and_a_quota_refuses(guarded):

@@ -1,6 +1,7 @@
 """The etcd, Memcached and DynamoDB ports of a sharded cluster: home keys, on shard 1."""
 
 import contextlib
+import http.client
 import time
 
 import pymemcache
@@ -13,6 +14,7 @@ from dynamo_streams import Stream, with_stream
 from etcdapi import Etcd, grpc, pb
 from etcdctl import Etcdctl
 from kvcluster import HOST, wait_until
+from memcached import memcached_tool
 from shard_backups import repair, replace, save
 from shards import Shards
 from shards_kvctl import ok
@@ -23,6 +25,28 @@ HOME_ONLY = "only home keys, on shard 1"
 
 def port(shard):
     return shard.leader().ports["client"]
+
+
+def checks(shard):
+    """Returns the statuses of DynamoDB's health check, and of etcd's check of readiness."""
+    def status(path):
+        with contextlib.closing(http.client.HTTPConnection(HOST, port(shard))) as connection:
+            connection.request("GET", path)
+            return connection.getresponse().status
+
+    return [status("/"), status("/readyz")]
+
+
+def test_a_load_balancer_finds_only_shard_1(cluster):
+    wait_until(lambda: checks(cluster[1]) == [200, 200], "shard 1 is healthy")
+    assert Etcdctl([port(cluster[2])]).json("endpoint health")[0]["health"]
+    assert checks(cluster[2]) == [503, 503]
+
+
+@pytest.mark.cluster(kind=Shards, options=["--dynamodb-prefix=elsewhere/"], fresh=True)
+def test_dynamodb_outside_of_home_is_unhealthy(cluster):
+    wait_until(lambda: checks(cluster[1]) == [503, 200], "only etcd's check is good")
+    Dynamo(port(cluster[1])).refuses("ValidationException", "ListTables", HOME_ONLY)
 
 
 def test_etcd_has_home_keys_with_leases_locks_and_history(cluster):
@@ -61,8 +85,10 @@ def test_an_etcd_watch_may_try_again_until_its_shard_is_repaired(tmp_path):
         replace(shards, 1, save(shards, tmp_path), "--shard", 1)
         with pytest.raises(grpc.RpcError, match="(?s)UNAVAILABLE.*shard repair"):
             watch()
+        assert checks(shards[1]) == [503, 503]
         ok(shards, *repair(shards))
         assert not watch().canceled
+        wait_until(lambda: checks(shards[1]) == [200, 200], "the repaired shard is healthy")
 
 
 def test_memcached(cluster):
@@ -74,9 +100,11 @@ def test_memcached(cluster):
         assert client.set_many({"a": "1", "b": "2"}) == []
         assert client.flush_all(delay=1000)
         assert client.get_many(["a", "b"]) == {"a": b"1", "b": b"2"}
+        assert memcached_tool(f"{HOST}:{port(cluster[1])}", "dump").count(b"add ") == 2
+        assert memcached_tool(f"{HOST}:{port(cluster[2])}", "keys") == b""
         assert client.flush_all()
         assert client.get("a") is None
-        assert client.stats()[b"get_hits"] == 2
+        assert client.stats()[b"get_hits"] == 4
     with connect(2) as client:
         assert client.stats()[b"curr_items"] == 0
         for command in lambda: client.get("a"), lambda: client.set("a", "1"), client.flush_all:

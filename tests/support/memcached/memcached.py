@@ -24,6 +24,12 @@ def item(key: bytes, value: bytes, flags: int = 0) -> bytes:
     return b"VALUE %s %d %d\r\n%s\r\n" % (key, flags, len(value), value)
 
 
+def memcached_tool(address: object, *words: str) -> bytes:
+    """Returns the standard output. address: HOST:PORT, or the path of a socket."""
+    command = ["/usr/share/memcached/scripts/memcached-tool", str(address), *words]
+    return subprocess.run(command, capture_output=True, check=True, timeout=60).stdout
+
+
 class Memcached:
     def __init__(self, connection: socket.socket) -> None:
         self.socket = connection
@@ -69,13 +75,13 @@ class Memcached:
 
 
 @contextmanager
-def memcached_server(folder: Path) -> Iterator[Memcached]:
+def memcached_server(folder: Path, *options: str) -> Iterator[Memcached]:
     """Gives a client of it."""
     if not shutil.which("memcached"):
         raise AssertionError("memcached is missing: deploy/deps --test installs it")
     path = folder / "memcached.sock"
-    process = subprocess.Popen(["memcached", "-s", path, "-u", getpass.getuser(), "-t", "1"],
-                               stdin=subprocess.DEVNULL)
+    process = subprocess.Popen(["memcached", "-s", path, "-u", getpass.getuser(), "-t", "1",
+                                *options], stdin=subprocess.DEVNULL)
     try:
         wait_until(lambda: accepts(path), "memcached accepts")
         connection = socket.socket(socket.AF_UNIX)

@@ -264,6 +264,10 @@ void kv_memcached_ask_flush(struct kv_memcached_step *step, int64_t delay);
 void kv_memcached_continue_flush(struct kv_memcached_step *step,
                                  const struct kv_memcached_call *former,
                                  struct kv_slice bytes);
+void kv_memcached_translate_crawler(struct kv_memcached_step *step);
+void kv_memcached_translate_cachedump(struct kv_memcached_step *step);
+void kv_memcached_continue_dump(struct kv_memcached_step *step,
+                                const struct kv_memcached_call *former);
 void kv_memcached_translate_mg(struct kv_memcached_step *step);
 void kv_memcached_continue_mg(struct kv_memcached_step *step,
                               const struct kv_memcached_call *former);

@@ -12,6 +12,7 @@
 #define KV_MEMCACHED_OPAQUE_BYTES_MAX 32u     /* with its letter O, as in memcached */
 #define KV_MEMCACHED_FLUSH_PIECE_KEYS 8192u   /* of one request of flush_all: about 1 ms */
 #define KV_MEMCACHED_FLUSH_PIECES_MAX 100000u /* ends a flush that writers keep up with */
+#define KV_MEMCACHED_DUMP_PIECE_KEYS 1024u    /* of one request of a dump: about 100 KiB of lines */
 /* Beyond each exptime of memcached, which has 32 bits. Sums of such times do not overflow. */
 #define KV_MEMCACHED_TTL_MAX_MS (UINT32_MAX * UINT64_C(1000))
 /* Of a message of PLAIN: two names and a password. */

@@ -24,11 +24,12 @@ struct kv_memcached_host {
     uint64_t value_bytes;   /* the settings value-limit, work-limit and ttl-max */
     uint64_t work_elements;
     uint64_t ttl_max_ms;
-    uint64_t unix_ms; /* may be a little behind; 0: not known */
-    bool is_stranger; /* it must log in first */
-    bool has_users;   /* the cluster has some */
-    bool can_protect; /* its machine version knows protected prefixes */
-    bool is_binary;   /* as of kv_memcached_is_binary() */
+    uint64_t unix_ms;  /* may be a little behind; 0: not known */
+    uint64_t epoch_ms; /* the Unix time at which the cluster's time was 0; 0: not known */
+    bool is_stranger;  /* it must log in first */
+    bool has_users;    /* the cluster has some */
+    bool can_protect;  /* its machine version knows protected prefixes */
+    bool is_binary;    /* as of kv_memcached_is_binary() */
 };
 
 /* The form of the answer to a command. Zero for text. */
@@ -56,6 +57,7 @@ enum kv_memcached_action {
     KV_MEMCACHED_LOG_IN,  /* `login` is checked; it points into the input */
     KV_MEMCACHED_STATS,   /* kv_memcached_write_stats() answers */
     KV_MEMCACHED_SETTINGS,
+    KV_MEMCACHED_ITEMS,
     KV_MEMCACHED_RESET, /* as KV_MEMCACHED_ANSWER, and the counts begin again */
 };
 
@@ -64,6 +66,7 @@ enum kv_memcached_outcome {
     KV_MEMCACHED_ANSWERED,
     KV_MEMCACHED_FAILED,  /* answered with an error of the store */
     KV_MEMCACHED_GOES_ON, /* the bytes are no answer, but for kv_memcached_continue() */
+    KV_MEMCACHED_PARTIAL, /* kv_memcached_continue() gives the call for the rest of the answer */
     KV_MEMCACHED_SPLIT,   /* a group has done nothing: its members go one by one */
 };
 
@@ -108,6 +111,7 @@ struct kv_memcached_call {
     bool closes;           /* the connection ends after the answer */
     bool is_alone;         /* later commands wait for the answer */
     bool is_partial;       /* more keys of the same get follow */
+    bool is_dump;          /* it lists keys, a piece at a time */
     bool is_denied;        /* a stranger has sent it */
     bool is_secret;        /* its bytes may have a password */
     const char *name;      /* of the command; static */
@@ -135,6 +139,7 @@ struct kv_memcached_call {
     union {
         struct kv_memcached_meta *meta;
         struct kv_memcached_flush *flush;
+        struct kv_memcached_dump *dump;
         struct kv_memcached_login *login;
     };
 };
@@ -165,8 +170,8 @@ int kv_memcached_render(struct kv_memcached_call *call,
                         struct kv_buf *to) KV_MUST_CHECK;
 /* Returns about the size of what kv_memcached_render() appends. */
 size_t kv_memcached_reply_size(const Kv__Reply *reply);
-/* Returns the call that goes on after KV_MEMCACHED_GOES_ON, and needs nothing of the former one.
- * bytes: what was rendered. NULL: no memory. */
+/* Returns the call that goes on after KV_MEMCACHED_GOES_ON or KV_MEMCACHED_PARTIAL, and needs
+ * nothing of the former one. bytes: what was rendered. NULL: no memory. */
 struct kv_memcached_call *kv_memcached_continue(const struct kv_memcached_call *call,
                                                 const struct kv_memcached_host *host,
                                                 struct kv_slice bytes,
@@ -213,7 +218,7 @@ struct kv_memcached_stats {
 };
 /* Counts what an answered call, or the members of a group, have found. */
 void kv_memcached_tally_add(struct kv_memcached_tally *tally, const struct kv_memcached_call *call);
-/* Appends the answer to a call with KV_MEMCACHED_STATS or KV_MEMCACHED_SETTINGS. */
+/* Appends the answer to a call with KV_MEMCACHED_STATS, _SETTINGS or _ITEMS. */
 int kv_memcached_write_stats(const struct kv_memcached_call *call,
                              const struct kv_memcached_host *host,
                              const struct kv_memcached_stats *stats,

@@ -176,6 +176,7 @@ static const struct kv_memcached_command commands[] = {
     {ROW("version", translate_version, 1, ANY, OTHER)},
     {ROW("stats", kv_memcached_translate_stats, 1, ANY, OTHER)},
     {ROW("flush_all", kv_memcached_translate_flush, 1, 3, FLUSH)},
+    {ROW("lru_crawler", kv_memcached_translate_crawler, 3, 3, OTHER)},
     {ROW("verbosity", translate_verbosity, 2, 3, OTHER)},
     {ROW("quit", translate_quit, 1, ANY, OTHER)},
 };
@@ -244,6 +245,9 @@ static void translate_for_stranger(struct kv_memcached_step *step)
     }
     kv_memcached_answer(step, KV_MEMCACHED_UNAUTHENTICATED);
     step->call->is_denied = true;
+    /* As after any error of a dump. */
+    step->call->closes =
+        step->command && step->command->translate == kv_memcached_translate_crawler;
 }
 
 /* ---------------------------------------------------------------- lines */

@@ -6,7 +6,7 @@
 
 void kv_memcached_choose_stats(struct kv_memcached_step *step, struct kv_slice list)
 {
-    static const char *const of_slabs[] = {"items", "slabs", "sizes", "conns"};
+    static const char *const of_slabs[] = {"slabs", "sizes", "conns", "extstore"};
 
     if (list.size == 0) {
         step->call->action = KV_MEMCACHED_STATS;
@@ -14,6 +14,10 @@ void kv_memcached_choose_stats(struct kv_memcached_step *step, struct kv_slice l
     }
     if (kv_memcached_word_is(list, "settings")) {
         step->call->action = KV_MEMCACHED_SETTINGS;
+        return;
+    }
+    if (kv_memcached_word_is(list, "items")) {
+        step->call->action = KV_MEMCACHED_ITEMS;
         return;
     }
     if (kv_memcached_word_is(list, "reset")) {
@@ -33,7 +37,16 @@ void kv_memcached_choose_stats(struct kv_memcached_step *step, struct kv_slice l
 
 void kv_memcached_translate_stats(struct kv_memcached_step *step)
 {
-    kv_memcached_choose_stats(step, step->n_words > 1 ? step->words[1] : kv_slice_of(NULL, 0));
+    const struct kv_slice list = step->n_words > 1 ? step->words[1] : kv_slice_of(NULL, 0);
+
+    if (kv_memcached_word_is(list, "cachedump")) {
+        kv_memcached_translate_cachedump(step);
+    } else if (kv_memcached_word_is(list, "detail") && step->n_words > 2 &&
+               kv_memcached_word_is(step->words[2], "dump")) {
+        kv_memcached_answer(step, "END\r\n");
+    } else {
+        kv_memcached_choose_stats(step, list);
+    }
 }
 
 /* ---------------------------------------------------------------- counts */
@@ -167,6 +180,16 @@ static void write_settings(const struct kv_memcached_host *host,
     write_text(out, "flush_enabled", "yes");
 }
 
+/* Tools find the slab classes for a dump here. All items are in class 1. */
+static void write_items(const struct kv_memcached_stats *stats, struct kv_memcached_out *out)
+{
+    if (stats->items > 0) {
+        write_number(out, "items:1:number", stats->items);
+        write_number(out, "items:1:age", 0);
+        write_number(out, "items:1:evicted", stats->evictions);
+    }
+}
+
 int kv_memcached_write_stats(const struct kv_memcached_call *call,
                              const struct kv_memcached_host *host,
                              const struct kv_memcached_stats *stats,
@@ -176,6 +199,8 @@ int kv_memcached_write_stats(const struct kv_memcached_call *call,
 
     if (call->action == KV_MEMCACHED_SETTINGS) {
         write_settings(host, stats, &out);
+    } else if (call->action == KV_MEMCACHED_ITEMS) {
+        write_items(stats, &out);
     } else {
         write_general(host, stats, &out);
     }

@@ -1,7 +1,6 @@
 /* From a reply to the bytes of an answer: what all commands share, and the errors. */
 #include "common/format.h"
 #include "proto/commands.h"
-#include "proto/pack.h"
 #include "server/api/memcached/commands/command.h"
 
 #include <string.h>
@@ -130,6 +129,8 @@ static void write_failure(struct kv_memcached_call *call,
     const char *text = message[0] ? message : kv_status_text((int)code);
 
     call->outcome = KV_MEMCACHED_FAILED;
+    /* Tools skip the error, and would wait for the last line of the dump. */
+    call->closes = call->is_dump;
     if (may_be_done(call, code)) {
         kv_memcached_write_problem(
             out, KV_MEMCACHED_STATUS_INTERNAL, "the write may or may not have been done: ", text);
@@ -222,7 +223,10 @@ size_t kv_memcached_reply_size(const Kv__Reply *reply)
     } else if (reply->result_case == KV__REPLY__RESULT_EXPIRE) {
         kv = reply->expire->kv;
     } else if (reply->result_case == KV__REPLY__RESULT_RANGE) {
-        size += kv_proto_size(&reply->range->base);
+        /* A dump shows no values, and may write three bytes for each byte of a key. */
+        for (size_t i = 0; i < reply->range->n_kvs; i++) {
+            size += 2 * (size_t)LINE_BYTES + 3 * reply->range->kvs[i]->key.len;
+        }
     } else if (reply->result_case == KV__REPLY__RESULT_TXN) {
         for (size_t i = 0; i < reply->txn->n_replies; i++) {
             size += kv_memcached_reply_size(reply->txn->replies[i]) - LINE_BYTES;
@@ -250,6 +254,8 @@ struct kv_memcached_call *kv_memcached_continue(const struct kv_memcached_call *
     step.call->claim_terms = call->claim_terms;
     if (call->kind == KV_MEMCACHED_FLUSH) {
         kv_memcached_continue_flush(&step, call, bytes);
+    } else if (call->is_dump) {
+        kv_memcached_continue_dump(&step, call);
     } else {
         kv_memcached_continue_mg(&step, call);
     }

@@ -25,7 +25,7 @@ COMMANDS = [
     b"delete large\r\n", b"md large\r\n", b"flush_all\r\n",
 ]
 # These name no item, or show what the server keeps about one.
-OTHERS = {"mn", "me", "version", "stats", "verbosity", "quit"}
+OTHERS = {"mn", "me", "lru_crawler", "version", "stats", "verbosity", "quit"}
 ERROR = re.compile(rb"^(SERVER_|CLIENT_)?ERROR", re.M)
 
 

@@ -246,5 +246,6 @@ def memcached(n: int) -> list[bytes]:
         b"mg %b v k f t c T1000" % key,
         *(verb + b" %b 1" % key for verb in (b"incr", b"decr", b"touch")),
         *(verb + b" " + key for verb in (b"ma", b"me", b"md", b"delete")),
+        *(b"lru_crawler metadump all", b"lru_crawler mgdump all", b"stats cachedump 1 0"),
         *(b"mn", b"version", b"stats", b"verbosity 1", b"flush_all", b"quit"),
     ]

@@ -56,7 +56,7 @@ static inline void memcached_rig_open(struct memcached_rig *rig)
     kv_arena_init(&rig->arena, MEMCACHED_RIG_BYTES);
     kv_buf_init(&rig->out, MEMCACHED_RIG_BYTES);
     set.name = name;
-    set.value = rig->host.unix_ms;
+    set.value = rig->host.epoch_ms = rig->host.unix_ms;
     request.command_case = KV__REQUEST__COMMAND_CONFIG_SET;
     request.config_set = &set;
     memcached_rig_apply(rig, &request, memcached_rig_ignore);
@@ -114,6 +114,11 @@ static inline void memcached_rig_run(struct memcached_rig *rig, struct kv_memcac
         rig->call = kv_memcached_continue(rig->call, &rig->host, bytes, &rig->arena);
         KV_ASSERT(rig->call);
         rig->out.size = before;
+    }
+    while (rig->call->outcome == KV_MEMCACHED_PARTIAL) {
+        rig->call = kv_memcached_continue(rig->call, &rig->host, kv_slice_of(NULL, 0), &rig->arena);
+        KV_ASSERT(rig->call);
+        memcached_rig_ask(rig);
     }
     if (call->outcome == KV_MEMCACHED_FAILED && call->is_partial) {
         kv_memcached_abandon(&rig->reader);

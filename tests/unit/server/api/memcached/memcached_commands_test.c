@@ -163,6 +163,21 @@ static void a_long_get_has_one_end(void **state)
     assert_string_equal(say(rig, line), "SERVER_ERROR two  lines\r\nMN\r\n");
 }
 
+static void a_dump_needs_the_time_and_ends_its_connection_at_an_error(void **state)
+{
+    static const char dump[] = "stats cachedump 1 0\r\nmn\r\n";
+    struct memcached_rig *rig = *state;
+
+    say(rig, "set a 0 2000000000 2\r\nhi\r\n");
+    assert_string_equal(say(rig, dump), "ITEM a [2 b; 2000000000 s]\r\nEND\r\nMN\r\n");
+    rig->host.epoch_ms = 0;
+    assert_string_equal(
+        say(rig, dump),
+        "SERVER_ERROR the node does not know the cluster's time yet: try again\r\n");
+    rig->refusal = KV__CODE__BUSY;
+    assert_string_equal(say(rig, dump), "SERVER_ERROR two  lines\r\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -175,6 +190,8 @@ int main(void)
             a_delayed_flush_ends_the_items_that_exist, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_hit_of_mg_is_one_read, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_long_get_has_one_end, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(
+            a_dump_needs_the_time_and_ends_its_connection_at_an_error, set_up, tear_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
