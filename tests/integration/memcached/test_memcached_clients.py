@@ -4,6 +4,7 @@ memcached_clients/ check their own answers."""
 import os
 import shutil
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -60,6 +61,19 @@ def test_sessions_of_php_in_memcached(ports, user):
     settings = {"session.save_handler": "memcached", "session.save_path": path}
     login = {"memcached.sess_sasl_username": user, "memcached.sess_sasl_password": PASSWORD}
     check_session(settings | login if user else settings)
+
+
+@pytest.mark.cluster(nodes=3)
+@pytest.mark.parametrize("n_listed, settings", [(1, []), (3, ["-dmemcache.session_redundancy=1"])])
+def test_sessions_of_php_in_memcache_lose_no_update(cluster, n_listed, settings):
+    """The extension's default writes to two of the listed nodes, and so releases a lock twice."""
+    nodes = [cluster.leader(), *cluster.followers()][-n_listed:]
+    path = ",".join(f"tcp://{HOST}:{node.ports['client']}" for node in nodes)
+    php = ["php", "-dsession.save_handler=memcache", f'-dsession.save_path="{path}"', *settings,
+           PROGRAMS / "count_visits.php", f"visitor{n_listed}"]
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(run, [[*php, "25"]] * 4))
+    assert run([*php, "1"]) == "101"
 
 
 def test_sessions_of_php_in_redis(ports, user):
