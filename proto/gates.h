@@ -43,6 +43,8 @@ enum kv_since {
     KV_SINCE_ONE_CURSOR = 13,
     /* Of a peer, not of the machine: it answers an Activity, and reads ForwardReply.times. */
     KV_SINCE_ACTIVITY = 13,
+    /* Of a peer: it takes notes, for CLIENT TRACKING and WAIT. */
+    KV_SINCE_NOTES = 13,
 };
 
 struct kv_gate {

@@ -137,6 +137,11 @@ struct kv_redis_host {
     struct kv_redis_usage (*usage)(const struct kv_redis_client *client);
     /* On the client's thread: shows its present name and buffers to others. May be NULL. */
     void (*show)(struct kv_redis_client *client);
+    /* REDIRECT to a client that this node lacks: gives the call a question for the member that
+     * may have it, and returns the number of a tie to that client. 0: there can be none; a static
+     * *ret_why may then continue the error. NULL: there are no other members. */
+    uint64_t (*tie)(struct kv_redis_call *call, uint64_t target_id, const char **ret_why);
+    void (*untie)(struct kv_redis_host *host, uint64_t number);
     /* Answers SLOWLOG or COMMANDLOG. NULL, as are then the limits: there are no logs. */
     void (*use_log)(struct kv_redis_call *call, struct kv_redis_log_use use);
     struct kv_redis_log_limits logs[KV_REDIS_LOGS];

@@ -5,6 +5,8 @@
  *   'C'  the words of CLIENT LIST, KILL or UNBLOCK, each after its size (u32). The answer is the
  *        lines of the list, or a count (u64).
  *
+ * server/api/redis/resp_ties.c has two more, for CLIENT TRACKING.
+ *
  * A member that has nothing, or does not know the first byte, gives an empty answer. */
 #ifndef KV_PROTO_REDIS_PEERS_H
 #define KV_PROTO_REDIS_PEERS_H

@@ -292,6 +292,7 @@ struct kv_redis_call {
     /* Not NULL: a dialog. Its replies go to kv_redis_continue() and not to kv_redis_render(). */
     void (*step)(struct kv_redis_call *call, const Kv__Reply *reply);
     struct kv_slice question; /* not empty: that dialog asks the other members (peers.h) */
+    uint64_t asked_id;        /* not 0: only this member */
     /* NULL: the command is answered already. */
     Kv__Request *request;
     struct kv_slice input; /* the bytes in which its words lie, or those of its parts */

@@ -72,10 +72,10 @@ struct kv_listener {
 /* Bytes for kv_node_ops.question of each connected peer. The submitter's memory, or the node's. */
 struct kv_op_question {
     struct kv_slice bytes;
-    bool needs_one; /* the first answer that is not empty ends it */
-    /* the node's own */
-    bool is_of_node;  /* of an Activity: it is freed with its op */
+    bool needs_one;   /* the first answer that is not empty ends it */
     uint64_t only_id; /* not 0: no other peer is asked */
+    /* the node's own */
+    bool is_of_node; /* of an Activity: it is freed with its op */
     bool lacks_answer;
     uint64_t awaited[KV_PEERS_MAX];
     size_t n_awaited;
@@ -352,6 +352,9 @@ void kv_node_track(struct kv_node *node, const struct kv_op *op, int64_t reply_r
 /* Invalidates the oldest tracked keys until n_max different ones are left. False: call it again in
  * the next turn. */
 bool kv_node_limit_tracking(struct kv_node *node, uint64_t n_max);
+/* Sends a note: bytes for the peer's kv_node_ops.question, which get no answer. Notes keep their
+ * order, and may be lost. KV_BUSY: the peer's queue is full. KV_CLOSED, KV_NO_MEMORY. */
+int kv_node_send_note(struct kv_node *node, uint64_t peer_id, struct kv_slice bytes) KV_MUST_CHECK;
 
 /* A write of the node itself. Its owner initialises the arena, and keeps it until the op has ended.
  */

@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#define NO_TARGET "The client ID you want redirect to does not exist"
+
 enum {
     PREFIXES_BYTES_MAX = KV_TRACKING_PREFIXES_MAX * (4 + KV_TRACKING_PREFIX_BYTES_MAX),
     SHOWN_BYTES_MAX = 128, /* of a prefix in an error */
@@ -12,6 +14,8 @@ enum {
 /* The words of CLIENT TRACKING after ON or OFF. */
 struct options {
     int64_t target_id;
+    bool is_elsewhere; /* this node lacks the target */
+    uint64_t tie;      /* to it then */
     bool is_bcast, is_optin, is_optout, skips_own;
     struct kv_slice prefixes[KV_TRACKING_PREFIXES_MAX];
     size_t n_prefixes;
@@ -35,18 +39,22 @@ static size_t count_prefixes(const struct kv_redis_tracking *tracking)
 
 /* ---------------------------------------------------------------- the target */
 
-/* Under the host's lock. Another user's connection is none, since it would learn names of keys. */
-static struct kv_redis_client *find_target(const struct kv_redis_client *client, int64_t id)
+struct kv_redis_client *
+kv_redis_tracking_find_target(struct kv_redis_host *host, uint64_t id, const char *user_name)
 {
-    struct kv_redis_client *target =
-        KV_DLIST_FIRST(&client->host->clients, struct kv_redis_client, link);
+    struct kv_redis_client *target = KV_DLIST_FIRST(&host->clients, struct kv_redis_client, link);
 
-    while (target && target->id != (uint64_t)id) {
+    while (target && target->id != id) {
         target = KV_DLIST_NEXT(target, struct kv_redis_client, link);
     }
-    return target && !target->tracking.has_left && strcmp(target->user_name, client->user_name) == 0
+    return target && !target->tracking.has_left && strcmp(target->user_name, user_name) == 0
                ? target
                : NULL;
+}
+
+static struct kv_redis_client *find_target(const struct kv_redis_client *client, int64_t id)
+{
+    return kv_redis_tracking_find_target(client->host, (uint64_t)id, client->user_name);
 }
 
 static bool has_target(const struct kv_redis_client *client, int64_t id)
@@ -59,17 +67,21 @@ static bool has_target(const struct kv_redis_client *client, int64_t id)
     return is_found;
 }
 
-/* id 0: none. */
-static void set_target(struct kv_redis_client *client, int64_t id)
+/* id 0: none. Takes the tie. */
+static void set_target(struct kv_redis_client *client, int64_t id, uint64_t tie)
 {
     struct kv_redis_tracking *tracking = &client->tracking;
 
+    if (tracking->tie != 0) {
+        client->host->untie(client->host, tracking->tie);
+    }
+    tracking->tie = tie;
     client->host->lock(client->host->arg);
     if (tracking->target) {
         tracking->target->tracking.n_sources--;
     }
     tracking->target_id = (uint64_t)id;
-    tracking->target = id != 0 ? find_target(client, id) : NULL;
+    tracking->target = id != 0 && tie == 0 ? find_target(client, id) : NULL;
     if (tracking->target) {
         tracking->target->tracking.n_sources++;
     }
@@ -82,7 +94,7 @@ void kv_redis_tracking_end(struct kv_redis_client *client)
     struct kv_redis_tracking *tracking = &client->tracking;
 
     if (tracking->mode != KV_REDIS_TRACKS_NOTHING) {
-        set_target(client, 0);
+        set_target(client, 0, 0);
         kv_buf_deinit(&tracking->prefixes);
         tracking->mode = KV_REDIS_TRACKS_NOTHING;
         tracking->skips_own = tracking->has_caching = false;
@@ -121,8 +133,9 @@ static bool read_target(struct kv_redis_call *call, uint32_t word, struct option
     if (!kv_redis_integer(call, word, &options->target_id)) {
         return false;
     }
-    if (!has_target(call->client, options->target_id)) {
-        kv_redis_write_error(call->out, "ERR The client ID you want redirect to does not exist");
+    options->is_elsewhere = !has_target(call->client, options->target_id);
+    if (options->is_elsewhere && (options->target_id <= 0 || !call->host->tie)) {
+        kv_redis_write_error(call->out, "ERR " NO_TARGET);
         return false;
     }
     return true;
@@ -295,8 +308,59 @@ static void turn_on(struct kv_redis_call *call, struct options *options)
                      : options->is_optout ? KV_REDIS_TRACKS_OPTOUT
                                           : KV_REDIS_TRACKS_READS;
     tracking->skips_own = options->skips_own;
-    set_target(call->client, options->target_id);
+    set_target(call->client, options->target_id, options->tie);
     kv_redis_write_text(call->out, "OK");
+}
+
+static void switch_tracking(struct kv_redis_call *call, struct options *options)
+{
+    if (kv_redis_is(call, 2, "on")) {
+        turn_on(call, options);
+    } else if (kv_redis_is(call, 2, "off")) {
+        kv_redis_tracking_end(call->client);
+        kv_redis_write_text(call->out, "OK");
+    } else {
+        kv_redis_syntax_error(call);
+    }
+}
+
+static void take_target(struct kv_redis_call *call, const Kv__Reply *reply)
+{
+    struct options *options = call->memo;
+
+    if (reply->code != KV__CODE__OK) {
+        kv_redis_write_failure(call, reply, call->out);
+    } else if (reply->key_random->more) {
+        kv_redis_write_error(call->out,
+                             "ERR the node of that client ID has not answered: send the command "
+                             "again");
+    } else if (reply->key_random->n_elements == 0) {
+        kv_redis_write_error(call->out, "ERR " NO_TARGET);
+    } else {
+        switch_tracking(call, options);
+    }
+    if (call->client->tracking.tie != options->tie) {
+        call->host->untie(call->host, options->tie);
+    }
+}
+
+static void ask_for_target(struct kv_redis_call *call, const struct options *given)
+{
+    struct options *options = kv_redis_alloc(call, sizeof *options);
+    const char *why = "";
+
+    if (!options) {
+        return;
+    }
+    *options = *given;
+    options->tie = call->host->tie(call, (uint64_t)options->target_id, &why);
+    call->memo = options;
+    if (options->tie == 0) {
+        kv_redis_write_error(call->out, "ERR " NO_TARGET "%s", why);
+    } else if (!kv_redis_ask_step(
+                   call, KV__REQUEST__COMMAND_STATUS, &kv__status__descriptor, take_target)) {
+        call->host->untie(call->host, options->tie);
+    }
 }
 
 void kv_redis_translate_client_tracking(struct kv_redis_call *call)
@@ -306,13 +370,10 @@ void kv_redis_translate_client_tracking(struct kv_redis_call *call)
     if (!read_options(call, &options)) {
         return;
     }
-    if (kv_redis_is(call, 2, "on")) {
-        turn_on(call, &options);
-    } else if (kv_redis_is(call, 2, "off")) {
-        kv_redis_tracking_end(call->client);
-        kv_redis_write_text(call->out, "OK");
+    if (options.is_elsewhere) {
+        ask_for_target(call, &options);
     } else {
-        kv_redis_syntax_error(call);
+        switch_tracking(call, &options);
     }
 }
 

@@ -9,6 +9,7 @@
 
 struct kv_redis_call;
 struct kv_redis_client;
+struct kv_redis_host;
 
 enum kv_redis_tracking_mode {
     KV_REDIS_TRACKS_NOTHING,
@@ -26,13 +27,18 @@ struct kv_redis_tracking {
     bool is_changed;        /* the connection needs another tracker, or none */
     bool is_broken;         /* an invalidation has found its target gone */
     struct kv_buf prefixes; /* each after its size (u32), in their order */
+    uint64_t tie;           /* to a target at another node (kv_redis_host.tie); 0: none */
     /* Under the host's lock. */
     uint64_t target_id;             /* REDIRECT; 0: none */
-    struct kv_redis_client *target; /* NULL: it has gone */
+    struct kv_redis_client *target; /* NULL: it has gone, or is at another node */
     size_t n_sources;               /* clients that have this one as their target */
     bool has_left;                  /* it cannot be a target any more */
 };
 
+/* Under the host's lock. Returns NULL also for a client of another user, which would learn names of
+ * keys. */
+struct kv_redis_client *
+kv_redis_tracking_find_target(struct kv_redis_host *host, uint64_t id, const char *user_name);
 /* Turns tracking off. */
 void kv_redis_tracking_end(struct kv_redis_client *client);
 /* The client goes: it is no target any more. May be called twice. */

@@ -75,6 +75,7 @@ static void tick(struct kv_conn *conn)
     conn->thread->now_ns = conn->thread->server->options.now_ns();
     kv_resp_note_usage(resp);
     kv_resp_recheck(resp);
+    kv_resp_tracking_tick(resp);
     if (resp->client.is_killed) {
         kv_conn_close(conn);
     }

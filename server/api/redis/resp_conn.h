@@ -20,6 +20,18 @@ struct kv_resp_asks {
     uint64_t count;
 };
 
+/* The ties of tracking connections to their targets at other nodes (resp_ties.c). Under the host's
+ * lock. */
+struct kv_resp_ties {
+    struct kv_names by_number;
+    uint64_t n_made;
+    struct kv_resp_outbox {
+        uint64_t peer_id; /* of a box that is not empty */
+        struct kv_buf notes;
+    } outboxes[KV_PEERS_MAX];
+    atomic_bool has_notes; /* read without the lock */
+};
+
 /* What all connections of the port share. */
 struct kv_resp_server {
     struct kv_redis_host host;
@@ -28,6 +40,7 @@ struct kv_resp_server {
     struct kv_scripts *scripts; /* the stored ones, during a CLIENT PAUSE; under the lock */
     struct kv_resp_asks asks[KV_RESP_ASKS_MAX]; /* under the lock */
     atomic_size_t n_asks;
+    struct kv_resp_ties ties;
 };
 
 /* What its connections on one thread share. */
@@ -113,6 +126,8 @@ struct resp_conn {
     struct kv_net_request *tracker, *former_tracker;
     uint64_t tracker_identity;
     struct resp_mail mail;
+    struct kv_dlist ties; /* under the host's lock */
+    atomic_bool has_ties; /* it has ever had one */
     /* Of a subscriber to changes of the master: the leader that it knows. */
     bool follows_leader;
     uint64_t leader_id, leader_term;
@@ -364,7 +379,25 @@ void kv_resp_tracker_item(struct resp_conn *resp,
 void kv_resp_tracker_done(struct resp_conn *resp, const struct kv_net_request *request);
 /* Writes what other threads have redirected to the connections of this one. */
 void kv_resp_take_mail(struct kv_net_thread *thread);
+/* Queues an invalidation for a connection of any thread. Under the host's lock. */
+void kv_resp_post(struct resp_conn *target, struct kv_slice item);
+/* Invalidates all keys and ends the connection, if one of its ties is lost. */
+void kv_resp_tracking_tick(struct resp_conn *resp);
 /* The client goes. */
 void kv_resp_tracking_leave(struct resp_conn *resp);
+
+/* --- resp_ties.c --- */
+void kv_resp_offer_ties(struct kv_redis_host *host);
+void kv_resp_ties_deinit(struct kv_resp_ties *ties);
+/* Passes an invalidation on to the connection's target at another node. False: it has gone. */
+bool kv_resp_tie_pass(struct resp_conn *resp, struct kv_slice item);
+/* Sends the connection's signs of life. False: a tie may have lost an invalidation. */
+bool kv_resp_ties_hold(struct resp_conn *resp);
+/* Ends the ties of the connection. With ends_others, the connections at their far ends end too. */
+void kv_resp_ties_end(struct resp_conn *resp, bool ends_others);
+/* On the core: takes a peer's question or note. False: it is not about ties. */
+bool kv_resp_ties_receive(struct kv_server *server, struct kv_slice bytes, struct kv_buf *answer);
+/* On the core: sends the queued notes. */
+void kv_resp_ties_send(struct kv_server *server);
 
 #endif

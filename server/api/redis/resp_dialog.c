@@ -91,6 +91,7 @@ static bool add_question(struct kv_pipeline_command *command, const struct kv_re
     op->question = kv_arena_alloc(&command->request.batch->arena, sizeof *op->question);
     if (op->question) {
         *op->question = (struct kv_op_question){.bytes = call->question,
+                                                .only_id = call->asked_id,
                                                 .needs_one = call->has_asked_for_place};
     }
     return op->question != NULL;
@@ -137,8 +138,14 @@ static int finish(struct resp_conn *resp)
 {
     struct resp_dialog *dialog = &resp->dialog;
     const struct kv_slice answer = kv_buf_slice(&dialog->answer);
+    struct kv_error error;
     int status;
 
+    /* CLIENT TRACKING has asked for its target. */
+    if (resp->client.tracking.is_changed) {
+        resp->client.closes |= kv_resp_tracking_update(resp, dialog->batch, &error) != 0;
+        kv_resp_tracking_cancel_former(resp);
+    }
     if (dialog->call->is_partial) {
         /* The command itself comes now, with a place of its own. */
         dialog->call->is_partial = false;

@@ -338,6 +338,7 @@ static void open_host(struct kv_server *server)
     }
     kv_resp_offer_users(host);
     kv_resp_offer_logs(host);
+    kv_resp_offer_ties(host);
     kv_redis_host_init(host);
     server->script_observer = host;
     host->port = kv_server_api_port(server, kv_api_redis.name);
@@ -357,6 +358,9 @@ static void core_turn(struct kv_server *server)
     if (shared->n_asks > 0) {
         kv_resp_report_asks(server);
     }
+    if (shared->ties.has_notes) {
+        kv_resp_ties_send(server);
+    }
     if (keys_max > 0 && !kv_node_limit_tracking(server->node, (uint64_t)keys_max)) {
         kv_wakeup_send(&server->wake);
     }
@@ -364,7 +368,9 @@ static void core_turn(struct kv_server *server)
 
 static int answer_peer(struct kv_server *server, struct kv_slice question, struct kv_buf *answer)
 {
-    return kv_redis_answer_peer(&kv_resp_server_of(server)->host, question, answer);
+    return kv_resp_ties_receive(server, question, answer)
+               ? 0
+               : kv_redis_answer_peer(&kv_resp_server_of(server)->host, question, answer);
 }
 
 static void close_host(struct kv_server *server)
@@ -373,6 +379,7 @@ static void close_host(struct kv_server *server)
         kv_resp_thread_deinit(kv_resp_thread_of(&server->threads[i]));
     }
     kv_scripts_release(kv_resp_server_of(server)->scripts);
+    kv_resp_ties_deinit(&kv_resp_server_of(server)->ties);
     kv_redis_host_deinit(&kv_resp_server_of(server)->host);
     uv_mutex_destroy(&kv_resp_server_of(server)->lock);
 }

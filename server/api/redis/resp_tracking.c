@@ -8,6 +8,8 @@
 
 #define INVALIDATION_CHANNEL "__redis__:invalidate"
 
+static const uint8_t all_keys[KV_PUSH_HEAD_BYTES] = {KV_PUSH_INVALID_ALL};
+
 static struct resp_conn *resp_of_client(struct kv_redis_client *client)
 {
     return KV_CONTAINER_OF(client, struct resp_conn, client);
@@ -145,8 +147,7 @@ static void write_broken(struct resp_conn *resp)
     }
 }
 
-/* For a connection of another thread. Under the host's lock. */
-static void post(struct resp_conn *target, struct kv_slice item)
+void kv_resp_post(struct resp_conn *target, struct kv_slice item)
 {
     struct kv_net_thread *thread = target->conn.thread;
     struct kv_resp_thread *shared = kv_resp_thread_of(thread);
@@ -167,15 +168,15 @@ static void post(struct resp_conn *target, struct kv_slice item)
     }
 }
 
-static void invalidate(struct resp_conn *resp, struct kv_slice item)
+/* False: the target of the REDIRECT has gone. */
+static bool pass_on(struct resp_conn *resp, struct kv_slice item)
 {
     struct kv_redis_client *client = &resp->client;
     struct resp_conn *target = NULL;
     bool is_here = false;
 
-    if (client->tracking.target_id == 0) {
-        write_invalidation(resp, item, false);
-        return;
+    if (client->tracking.tie != 0) {
+        return kv_resp_tie_pass(resp, item);
     }
     client->host->lock(client->host->arg);
     if (client->tracking.target &&
@@ -184,12 +185,20 @@ static void invalidate(struct resp_conn *resp, struct kv_slice item)
         is_here = target->conn.thread == resp->conn.thread;
     }
     if (target && !is_here) {
-        post(target, item);
+        kv_resp_post(target, item);
     }
     client->host->unlock(client->host->arg);
     if (is_here) {
         write_invalidation(target, item, true);
-    } else if (!target) {
+    }
+    return target != NULL;
+}
+
+static void invalidate(struct resp_conn *resp, struct kv_slice item)
+{
+    if (resp->client.tracking.target_id == 0) {
+        write_invalidation(resp, item, false);
+    } else if (!pass_on(resp, item)) {
         write_broken(resp);
     }
 }
@@ -234,8 +243,6 @@ void kv_resp_tracker_item(struct resp_conn *resp,
 
 void kv_resp_tracker_done(struct resp_conn *resp, const struct kv_net_request *request)
 {
-    static const uint8_t all[KV_PUSH_HEAD_BYTES] = {KV_PUSH_INVALID_ALL};
-
     if (request != resp->tracker) {
         return;
     }
@@ -243,17 +250,35 @@ void kv_resp_tracker_done(struct resp_conn *resp, const struct kv_net_request *r
     resp->tracker = NULL;
     resp->cause_due_ns = 0;
     kv_resp_push_early(resp);
-    invalidate(resp, kv_slice_of(all, sizeof all));
+    invalidate(resp, kv_slice_of(all_keys, sizeof all_keys));
+    kv_resp_ties_end(resp, true);
     kv_conn_end(&resp->conn);
+}
+
+/* A client whose server has failed loses both connections, and so knows that it must start anew. */
+void kv_resp_tracking_tick(struct resp_conn *resp)
+{
+    if (!kv_resp_ties_hold(resp)) {
+        resp->cause_due_ns = 0;
+        kv_resp_push_early(resp);
+        write_invalidation(resp, kv_slice_of(all_keys, sizeof all_keys), true);
+        kv_conn_end(&resp->conn);
+    }
 }
 
 void kv_resp_tracking_leave(struct resp_conn *resp)
 {
     struct kv_redis_host *host = resp->client.host;
     struct kv_resp_thread *shared = kv_resp_thread_of(resp->conn.thread);
+    const bool is_tracking = resp->tracker != NULL;
 
     cancel(&resp->former_tracker);
     cancel(&resp->tracker);
+    /* The target gets no further invalidation of the keys that this connection has read. */
+    if (is_tracking && resp->client.tracking.target_id != 0) {
+        (void)pass_on(resp, kv_slice_of(all_keys, sizeof all_keys));
+    }
+    kv_resp_ties_end(resp, resp->conn.thread->leave || resp->conn.thread->stop);
     kv_redis_tracking_leave(&resp->client);
     host->lock(host->arg);
     if (resp->mail.is_listed && shared->addressees == resp) {

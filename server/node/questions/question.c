@@ -21,6 +21,19 @@ send_to(struct kv_node *node, uint64_t to_id, const Kv__PeerMessage *message, st
     return kv_replica_send(node->replica, to_id, cls, message, &bytes, bytes.size > 0);
 }
 
+/* unreached: likewise */
+int kv_node_send_note(struct kv_node *node, uint64_t peer_id, struct kv_slice bytes)
+{
+    Kv__PeerMessage message = KV__PEER_MESSAGE__INIT;
+    Kv__Question head = KV__QUESTION__INIT;
+
+    message.body_case = KV__PEER_MESSAGE__BODY_QUESTION;
+    message.question = &head;
+    return kv_replica_is_connected(node->replica, peer_id)
+               ? kv_replica_send(node->replica, peer_id, KV_NET_ORDERED, &message, &bytes, 1)
+               : KV_CLOSED;
+}
+
 /* ---------------------------------------------------------------- asking */
 
 /* unreached: likewise */
@@ -83,7 +96,7 @@ void kv_node_ask(struct kv_node *node, struct kv_op *op)
                      KV_QUESTIONS_MAX);
         return;
     }
-    head.id = op->index = kv_env_random_u64(&node->env);
+    head.id = op->index = kv_env_random_u64(&node->env) | 1;
     message.body_case = KV__PEER_MESSAGE__BODY_QUESTION;
     message.question = &head;
     for (size_t i = 0; i < node->n_peers; i++) {
@@ -182,6 +195,9 @@ void kv_node_receive_question(struct kv_node *node,
     }
     message.body_case = KV__PEER_MESSAGE__BODY_ANSWER;
     message.answer = &head;
-    (void)send_to(node, from_id, &message, kv_slice_of(answer.data, head.failed ? 0 : answer.size));
+    if (question->id != 0) {
+        (void)send_to(
+            node, from_id, &message, kv_slice_of(answer.data, head.failed ? 0 : answer.size));
+    }
     kv_buf_deinit(&answer);
 }

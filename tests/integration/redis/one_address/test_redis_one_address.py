@@ -241,12 +241,6 @@ def test_stackexchange_redis_learns_no_other_address(clients):
         assert not clients[1].call("CLUSTER", part).startswith(b"-")
 
 
-def test_tracking_is_not_redirected_to_another_node(clients):
-    other = value(clients[1], "CLIENT", "ID")
-    assert say(clients[0], f"CLIENT TRACKING on REDIRECT {other}").startswith(
-        b"-ERR The client ID you want redirect to does not exist")
-
-
 # ---------------------------------------------------------------- watch
 
 
