@@ -2,6 +2,7 @@
 
 #include "common/format.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 static void
@@ -19,6 +20,20 @@ choose(char address[KV_PEER_ADDRESS_BYTES], const char *given, const char *liste
     }
 }
 
+/* Tells whether clients reach the Sentinel port at the host of the Redis port. A redis-address with
+ * another port than the bound one has a translation that only the operator knows. */
+static bool shares_host(const char *redis, const struct kv_config *config, int redis_port)
+{
+    const char *colon = strrchr(redis, ':');
+    const char *listen = config->listen_sentinel;
+
+    return colon && strtol(colon + 1, NULL, 10) == redis_port && listen[0] &&
+           (kv_config_is_wildcard(listen) ||
+            strncmp(listen, config->listen_redis, (size_t)(strrchr(listen, ':') - listen) + 1) ==
+                0 ||
+            strncmp(listen, redis, (size_t)(colon - redis) + 1) == 0);
+}
+
 void kv_addresses_choose_client(struct kv_addresses *addresses,
                                 const struct kv_config *config,
                                 const struct kv_server *server)
@@ -31,6 +46,9 @@ void kv_addresses_choose_client(struct kv_addresses *addresses,
            config->advertise_redis,
            config->listen_redis,
            kv_server_api_port(server, "redis"));
+    if (shares_host(addresses->redis, config, kv_server_api_port(server, "redis"))) {
+        addresses->sentinel_port = (uint16_t)kv_server_api_port(server, "sentinel");
+    }
 }
 
 void kv_addresses_choose_peer(struct kv_addresses *addresses,

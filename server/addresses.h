@@ -8,10 +8,11 @@
 struct kv_addresses {
     char client[KV_PEER_ADDRESS_BYTES];
     char redis[KV_PEER_ADDRESS_BYTES];
+    uint16_t sentinel_port;           /* at the host of `redis`; 0: none, or not known */
     char peer[KV_PEER_ADDRESS_BYTES]; /* "": the others have it already */
 };
 
-/* Sets `client` and `redis`: as configured, or where the node listens unless that is every
+/* Sets all but `peer`: as configured, or where the node listens unless that is every
  * address. */
 void kv_addresses_choose_client(struct kv_addresses *addresses,
                                 const struct kv_config *config,

@@ -486,6 +486,7 @@ static int open_transport(struct app *app, struct kv_error *ret_error)
             .listen = app->config.listen_peer,
             .client_address = app->addresses.client,
             .redis_address = app->addresses.redis,
+            .sentinel_port = app->addresses.sentinel_port,
             .machine_version = KV_MACHINE_VERSION,
             .compress = app->config.peer_compression,
             .bulk_bytes_per_s = app->config.snapshot_bytes_per_s,

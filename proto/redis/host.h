@@ -28,7 +28,7 @@ struct kv_redis_user;
 struct kv_redis_node {
     uint64_t id;
     char host[KV_PEER_ADDRESS_BYTES];
-    int port; /* 0: unknown */
+    int port, sentinel_port; /* 0: unknown */
     bool is_connected;
 };
 

@@ -164,6 +164,7 @@ struct kv_peer_info {
     const char *client_address;
     const char *redis_address;
     uint64_t machine_version; /* the newest that it knows */
+    uint16_t sentinel_port;   /* at the host of redis_address; 0: none */
 };
 
 struct kv_net_handler {

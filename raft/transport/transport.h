@@ -32,6 +32,7 @@ struct kv_transport_options {
     const char *listen;         /* host:port; port 0: any */
     const char *client_address; /* told to peers */
     const char *redis_address;  /* likewise; NULL: none */
+    uint16_t sentinel_port;     /* likewise; 0: none */
     uint64_t machine_version;
     bool compress;             /* lz4 for large messages when it pays */
     uint64_t bulk_bytes_per_s; /* to each peer; 0: KV_PEER_BULK_BYTES_PER_S_DEFAULT */

@@ -123,6 +123,7 @@ int kv_peer_conn_send_hello(struct kv_peer_conn *conn)
     hello.redis_address = (char *)(uintptr_t)transport->redis_address;
     hello.client_address = (char *)(uintptr_t)transport->client_address;
     hello.machine_version = transport->options.machine_version;
+    hello.sentinel_port = transport->options.sentinel_port;
     hello.bulk = conn->is_bulk;
     return kv_peer_conn_send_message(conn, KV_PEER_FRAME_HELLO, &hello.base);
 }
@@ -166,8 +167,10 @@ static void accepted_by_peer(struct kv_peer_conn *conn, const Kv__PeerHelloReply
     link->stats.connects++;
     kv_peer_attempts_reset(&link->attempts);
     tell_peer_info(link,
-                   &(struct kv_peer_info){
-                       reply->client_address, reply->redis_address, reply->machine_version});
+                   &(struct kv_peer_info){reply->client_address,
+                                          reply->redis_address,
+                                          reply->machine_version,
+                                          (uint16_t)reply->sentinel_port});
     conn->transport->handler.connected(conn->transport->handler.arg, link->id);
 }
 
@@ -411,6 +414,7 @@ accept_hello(struct kv_peer_conn *conn, struct kv_peer_link *link, const Kv__Pee
     reply.redis_address = (char *)(uintptr_t)transport->redis_address;
     reply.client_address = (char *)(uintptr_t)transport->client_address;
     reply.machine_version = transport->options.machine_version;
+    reply.sentinel_port = transport->options.sentinel_port;
     if (send_reply(conn, &reply) != 0) {
         kv_peer_conn_close(conn, false);
         return;
@@ -420,8 +424,10 @@ accept_hello(struct kv_peer_conn *conn, struct kv_peer_link *link, const Kv__Pee
     }
     dial_back(link);
     tell_peer_info(link,
-                   &(struct kv_peer_info){
-                       hello->client_address, hello->redis_address, hello->machine_version});
+                   &(struct kv_peer_info){hello->client_address,
+                                          hello->redis_address,
+                                          hello->machine_version,
+                                          (uint16_t)hello->sentinel_port});
 }
 
 static void answer_hello(struct kv_peer_conn *conn, const Kv__PeerHello *hello)

@@ -135,6 +135,7 @@ static void on_peer_info(void *arg, uint64_t peer_id, const struct kv_peer_info 
         node->again = true;
         snprintf(peer->client_address, sizeof peer->client_address, "%s", info->client_address);
         snprintf(peer->redis_address, sizeof peer->redis_address, "%s", info->redis_address);
+        peer->sentinel_port = info->sentinel_port;
         node->options.ops->changed(node->options.arg);
     }
 }

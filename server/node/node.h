@@ -487,6 +487,7 @@ struct kv_node_status {
     uint64_t member_versions[KV_MEMBERS_MAX]; /* the newest machine versions that they know */
     size_t n_members;                         /* 0: there is no log yet */
     char redis_addresses[KV_MEMBERS_MAX][KV_PEER_ADDRESS_BYTES]; /* of the others; "": unknown */
+    uint16_t sentinel_ports[KV_MEMBERS_MAX];                     /* at their hosts; 0: unknown */
     uint64_t wal_bytes, wal_syncs, wal_overlapped_syncs, wal_sync_ns_total, wal_sync_ns_max;
     uint64_t wal_sync_counts[KV_WAL_SYNC_BUCKETS + 1];
     int64_t disk_free_bytes; /* below 0: not known */

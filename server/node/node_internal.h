@@ -120,6 +120,7 @@ struct kv_node_peer {
     uint64_t id; /* 0: nobody has the place */
     char client_address[280];
     char redis_address[KV_PEER_ADDRESS_BYTES];
+    uint16_t sentinel_port;
     uint64_t machine_version; /* the newest that it knows, as it has said; 0: nothing yet */
     uint64_t subscribed, sent_subscribed; /* its filter of channels, and ours as it has it */
     /* Replies to what it forwarded, gathered during a turn. */

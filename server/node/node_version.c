@@ -440,6 +440,7 @@ void kv_node_look_at_members(struct kv_node *node, struct kv_node_status *ret_st
                  KV_PEER_ADDRESS_BYTES,
                  "%s",
                  peer ? peer->redis_address : "");
+        ret_status->sentinel_ports[i] = peer ? peer->sentinel_port : 0;
         ret_status->member_versions[i] = id == node->options.node_id ? newest_known(node)
                                          : peer                      ? peer->machine_version
                                                                      : 0;

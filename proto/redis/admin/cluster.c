@@ -282,8 +282,26 @@ void kv_redis_translate_sentinel_masters(struct kv_redis_call *call)
     }
 }
 
-/* sentinels, replicas, slaves. The Sentinel port lists no sentinels: a node knows only the Redis
- * ports of the others. */
+/* Keeps the other members whose Sentinel port is known, with that port. StackExchange.Redis would
+ * take a Redis port for a Sentinel. Members behind one load balancer have one address, which a
+ * client must not take for several Sentinels. */
+static void keep_sentinel_ports(const struct kv_redis_client *client, struct kv_redis_facts *facts)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < facts->n_others; i++) {
+        struct kv_redis_node node = facts->others[i];
+
+        node.port = node.sentinel_port;
+        if (node.port != 0 &&
+            (node.port != client->local_port || strcmp(node.host, facts->self.host) != 0)) {
+            facts->others[n++] = node;
+        }
+    }
+    facts->n_others = n;
+}
+
+/* sentinels, replicas, slaves */
 void kv_redis_translate_sentinel_others(struct kv_redis_call *call)
 {
     const bool of_sentinels = kv_redis_is(call, 1, "sentinels");
@@ -292,7 +310,7 @@ void kv_redis_translate_sentinel_others(struct kv_redis_call *call)
 
     look(call->client, &facts);
     if (call->client->is_of_sentinel && of_sentinels) {
-        facts.n_others = 0;
+        keep_sentinel_ports(call->client, &facts);
     }
     kv_redis_write_array(call->out, facts.n_others);
     for (size_t i = 0; i < facts.n_others; i++) {

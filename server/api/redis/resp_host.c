@@ -90,6 +90,7 @@ static void fill_members(const struct kv_node_status *status, struct kv_redis_fa
         facts->voters += member->is_voter;
         connected += member->is_voter && member->is_connected;
         if (kv_redis_read_address(status->redis_addresses[i], &node)) {
+            node.sentinel_port = status->sentinel_ports[i];
             facts->others[facts->n_others++] = node;
         }
     }

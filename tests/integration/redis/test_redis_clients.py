@@ -58,6 +58,22 @@ def test_ioredis_waits_for_a_node_that_loads(tmp_path: Path, password: str | Non
         assert client.communicate(timeout=PATIENCE_S)[0] == "saved\n"
 
 
+def test_node_redis_outlives_its_first_sentinel_port(tmp_path: Path) -> None:
+    link_modules(PROGRAMS, tmp_path)
+    with Cluster(tmp_path, options=[WITH_REDIS, f"--sentinel-listen={HOST}:0"]) as cluster:
+        nodes = [cluster.leader(), *cluster.followers()]
+        with subprocess.Popen(
+                ["timeout", str(PATIENCE_S), "node", PROGRAMS / "sentinels.js",
+                 *(str(node.ports["sentinel"]) for node in nodes)],
+                env={**os.environ, "NODE_PATH": str(tmp_path / "node_modules")},
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as client:
+            print("n", file=client.stdin, flush=True)
+            assert client.stdout.readline() == "1\n"
+            nodes[0].kill()
+            cluster.leader()
+            assert client.communicate("n\n")[0] == "2\n"
+
+
 def test_a_client_of_sentinels_outlives_its_node(tmp_path: Path) -> None:
     with Cluster(tmp_path, options=[WITH_REDIS]) as cluster:
         nodes = [cluster.leader(), *cluster.followers()]

@@ -125,16 +125,16 @@ void sim_net_on_connect(struct sim *sim, const struct sim_event *event)
         .is_slow = link->is_slow,
         .is_wanted = true,
     };
-    from->handler.peer_info(from->handler.arg,
-                            event->peer,
-                            &(struct kv_peer_info){sim->addresses[event->peer - 1],
-                                                   "",
-                                                   sim->nodes[event->peer].version});
+    from->handler.peer_info(
+        from->handler.arg,
+        event->peer,
+        &(struct kv_peer_info){
+            sim->addresses[event->peer - 1], "", sim->nodes[event->peer].version, 0});
     from->handler.connected(from->handler.arg, event->peer);
     to->handler.peer_info(
         to->handler.arg,
         event->node,
-        &(struct kv_peer_info){sim->addresses[event->node - 1], "", from->version});
+        &(struct kv_peer_info){sim->addresses[event->node - 1], "", from->version, 0});
     sim_node_turn(to);
 }
 

@@ -6,7 +6,8 @@ from contextlib import ExitStack
 
 import pytest
 
-from kvcluster import HOST, WITH_REDIS, Cluster, kv, wait_until
+from kvcluster import HOST, WITH_REDIS, Cluster, Node, kv, wait_until
+from ports import free_ports
 from resp import Resp, ask, decode, say
 
 pytestmark = pytest.mark.cluster(options=[WITH_REDIS, f"--sentinel-listen={HOST}:0"])
@@ -67,8 +68,57 @@ def test_each_node_is_a_sentinel_that_names_the_leader(cluster, connect, protoco
         assert decode(say(client, "ROLE")) == [b"sentinel", [b"mymaster", b"test"]]
         wait_until(lambda: decode(say(client, FIND_MASTER)) == address_of(cluster.leader()),
                    "the node names the leader")
-        # The client would take a listed Redis port for a Sentinel.
-        assert say(client, "SENTINEL SENTINELS mymaster") == b"*0\r\n"
+
+
+def sentinels_of(client):
+    """The host, the port and the flags of each listed Sentinel."""
+    return sorted((fields[3].decode(), int(fields[5]), fields[9])
+                  for fields in decode(say(client, "SENTINEL SENTINELS mymaster")))
+
+
+def test_the_other_sentinel_ports_are_listed(cluster, connect):
+    def expect(node, down=None):
+        client = connect(node, "sentinel")
+        wait_until(lambda: sentinels_of(client) == sorted(
+            (HOST, each.ports["sentinel"], b"sentinel" + b",s_down,disconnected" * (each is down))
+            for each in cluster.nodes.values() if each is not node), "the others are listed")
+
+    for node in cluster.nodes.values():
+        expect(node)
+    lost, node = cluster.followers()
+    lost.kill()
+    expect(node, down=lost)
+    lost.start()
+    expect(node)
+
+
+@pytest.mark.parametrize("shares_address", [False, True])
+def test_one_address_is_one_sentinel(tmp_path, shares_address):
+    """The nodes have equal ports at different hosts, as behind a load balancer."""
+    redis, sentinel = free_ports(2)
+
+    class OwnHost(Node):
+        def command(self, *options):
+            host = f"127.0.0.{self.number + 1}"
+            name = "kv.example.com" if shares_address else f"node{self.number}"
+            return super().command(f"--redis-listen={host}:{redis}",
+                                   f"--sentinel-listen={host}:{sentinel}",
+                                   f"--redis-address={name}:{redis}", *options)
+
+    class OwnHosts(Cluster):
+        node_class = OwnHost
+
+    with OwnHosts(tmp_path, 2), Resp(("127.0.0.2", sentinel)) as client:
+        wait_until(lambda: decode(say(client, "SENTINEL REPLICAS mymaster")),
+                   "the other node is known")
+        assert [fields[:2] for fields in sentinels_of(client)] == (
+            [] if shares_address else [("node2", sentinel)])
+
+
+def test_no_sentinel_port_is_guessed_behind_a_translated_address(tmp_path, connect):
+    with Cluster(tmp_path, 2, [WITH_REDIS, f"--sentinel-listen={HOST}:0",
+                               "--redis-address=kv.example.com:6379"]) as cluster:
+        assert sentinels_of(connect(cluster.leader(), "sentinel")) == []
 
 
 @pytest.mark.parametrize("protocol", [2, 3])

@@ -292,14 +292,15 @@ static void on_connect_event(struct cluster *cluster, const struct event *event)
                             event->peer,
                             &(struct kv_peer_info){cluster->addresses[event->peer - 1],
                                                    "",
-                                                   to->version ? to->version : KV_MACHINE_VERSION});
+                                                   to->version ? to->version : KV_MACHINE_VERSION,
+                                                   0});
     from->handler.connected(from->handler.arg, event->peer);
-    to->handler.peer_info(
-        to->handler.arg,
-        event->node,
-        &(struct kv_peer_info){cluster->addresses[event->node - 1],
-                               "",
-                               from->version ? from->version : KV_MACHINE_VERSION});
+    to->handler.peer_info(to->handler.arg,
+                          event->node,
+                          &(struct kv_peer_info){cluster->addresses[event->node - 1],
+                                                 "",
+                                                 from->version ? from->version : KV_MACHINE_VERSION,
+                                                 0});
     kv_node_turn(to->node);
 }
 
