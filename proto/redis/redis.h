@@ -291,8 +291,9 @@ struct kv_redis_call {
     uint64_t user_id;
     /* Not NULL: a dialog. Its replies go to kv_redis_continue() and not to kv_redis_render(). */
     void (*step)(struct kv_redis_call *call, const Kv__Reply *reply);
-    struct kv_slice question; /* not empty: that dialog asks the other members (peers.h) */
-    uint64_t asked_id;        /* not 0: only this member */
+    struct kv_slice question;     /* not empty: that dialog asks the other members (peers.h) */
+    uint32_t n_replicas, wait_ms; /* of a dialog of WAIT, as in struct kv_op_question */
+    uint64_t asked_id;            /* not 0: only this member */
     /* NULL: the command is answered already. */
     Kv__Request *request;
     struct kv_slice input; /* the bytes in which its words lie, or those of its parts */

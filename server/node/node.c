@@ -118,6 +118,7 @@ static void on_peer_disconnected(void *arg, uint64_t peer_id)
     kv_node_waits_of_peer_left(node, peer_id);
     kv_channels_peer_left(node, peer_id);
     kv_node_questions_peer_left(node, peer_id);
+    kv_node_replicas_peer_left(node, peer_id);
 }
 
 static void on_peer_info(void *arg, uint64_t peer_id, const struct kv_peer_info *info)
@@ -584,6 +585,7 @@ void kv_node_turn(struct kv_node *node)
     trim_reply_buffer(node);
     kv_node_spent(node, "reclaim");
     kv_replica_status(node->replica, &node->replica_status);
+    kv_node_replicas_turn(node);
     kv_flow_turn(node);
     note_caught_up(node);
     node->again = node->again || kv_node_waits_are_held(node);

@@ -74,6 +74,9 @@ struct kv_op_question {
     struct kv_slice bytes;
     bool needs_one;   /* the first answer that is not empty ends it */
     uint64_t only_id; /* not 0: no other peer is asked */
+    /* Not 0: the bytes are not sent. The op waits, wait_ms at most, until so many members beside
+     * one have stored all that is committed. Its reply has their number as `count`. */
+    uint32_t n_replicas, wait_ms;
     /* the node's own */
     bool is_of_node; /* of an Activity: it is freed with its op */
     bool lacks_answer;

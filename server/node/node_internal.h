@@ -11,6 +11,7 @@
 #include "server/node/node.h"
 #include "server/node/op_state.h"
 #include "server/node/questions/question.h"
+#include "server/node/questions/replicas.h"
 #include "server/node/shards/greet.h"
 #include "server/node/shards/link.h"
 #include "server/node/shards/pubsub/pubsub.h"
@@ -123,6 +124,7 @@ struct kv_node_peer {
     uint16_t sentinel_port;
     uint64_t machine_version; /* the newest that it knows, as it has said; 0: nothing yet */
     uint64_t subscribed, sent_subscribed; /* its filter of channels, and ours as it has it */
+    struct kv_peer_holding holding;
     /* Replies to what it forwarded, gathered during a turn. */
     struct kv_buf replies;
     uint64_t *reply_ids;

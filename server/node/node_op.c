@@ -458,6 +458,10 @@ static void give_up(struct kv_node *node, struct kv_op *op)
     case KV_OP_QUESTION:
         kv_node_end_question(node, op);
         return;
+    /* unreached: likewise */
+    case KV_OP_REPLICAS:
+        kv_node_answer_replicas(node, op);
+        return;
     /* unreached: only the Redis port relays, see test_shard_pubsub */
     case KV_OP_RELAYED:
         kv_relay_give_up(node, op);

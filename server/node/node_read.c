@@ -234,6 +234,11 @@ KV_INLINE void kv_node_serve_read(struct kv_node *node, struct kv_op *op)
         kv_subscription_begin(node, op);
         return;
     }
+    /* unreached: only the Redis port asks, see test_redis_wait */
+    if (op->cls == KV_COMMAND_NODE && op->question) {
+        kv_node_await_replicas(node, op);
+        return;
+    }
     if (op->cls == KV_COMMAND_NODE) {
         kv_node_move(node, op, KV_OP_NONE);
         kv_node_admin(node, op);

@@ -164,7 +164,9 @@ KV_INLINE void kv_node_dispatch(struct kv_node *node, struct kv_op *op)
     default:
         /* Validation has refused what is none, or not supported. */
         KV_ASSERT(op->cls == KV_COMMAND_NODE);
-        if (op->question) {
+        if (op->question && op->question->n_replicas > 0) {
+            kv_node_submit_replicas(node, op);
+        } else if (op->question) {
             kv_node_ask(node, op);
         } else if (kv_node_needs_index(node, op)) {
             op->index = 0;

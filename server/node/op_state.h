@@ -30,6 +30,7 @@ enum kv_op_state {
     KV_OP_LINK_READ, /* waits for messages; its index is the time of its arrival */
     KV_OP_RELAYED,   /* a PUBLISH on its way to another shard; also in a lane of the relay */
     KV_OP_QUESTION,  /* waits for the answers of peers */
+    KV_OP_REPLICAS,  /* waits until members have stored the log up to its index */
     KV_OP_WAITING,   /* a pop that the machine makes wait: its tag there */
     /* A progress request is answered at the end of this turn, or held until the subscriptions of
      * its listener are live. */

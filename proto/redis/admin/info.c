@@ -542,23 +542,42 @@ void kv_redis_translate_memory_doctor(struct kv_redis_call *call)
         kv_slice_str("kvd reports its memory as metrics: see /metrics on its http port.\n"));
 }
 
-/* wait, waitaof: an answered write is on the disks of a majority. */
-void kv_redis_translate_wait(struct kv_redis_call *call)
+/* An answered write is on the disks of a majority: call->options has that many replicas. So they
+ * count also when the node cannot ask the others. reply may be NULL. */
+static void answer_wait(struct kv_redis_call *call, const Kv__Reply *reply)
 {
-    struct kv_redis_facts facts = {0};
-    int64_t number;
+    const uint64_t found = reply && reply->code == KV__CODE__OK ? reply->count->count : 0;
 
-    if (!kv_redis_integer(call, 1, &number) ||
-        !kv_redis_integer(call, call->n_words - 2, &number) ||
-        !kv_redis_time_ms(call, call->n_words - 1, &number)) {
-        return;
-    }
-    call->host->facts(call->host->arg, &facts);
     if (kv_redis_is(call, 0, "waitaof")) {
         kv_redis_write_array(call->out, 2);
         kv_redis_write_integer(call->out, 1);
     }
-    kv_redis_write_integer(call->out, facts.voters / 2);
+    kv_redis_write_integer(call->out, (int64_t)kv_max_u64(found, call->options));
+}
+
+/* wait, waitaof */
+void kv_redis_translate_wait(struct kv_redis_call *call)
+{
+    struct kv_redis_facts facts = {0};
+    int64_t n_replicas, timeout_ms;
+
+    if (!kv_redis_integer(call, 1, &n_replicas) ||
+        !kv_redis_integer(call, call->n_words - 2, &n_replicas) ||
+        !kv_redis_time_ms(call, call->n_words - 1, &timeout_ms)) {
+        return;
+    }
+    call->host->facts(call->host->arg, &facts);
+    call->options = facts.voters / 2;
+    if (n_replicas <= call->options || !call->host->has_peers || call->client->runs_exec ||
+        facts.is_cut_off) {
+        answer_wait(call, NULL);
+        return;
+    }
+    call->n_replicas = (uint32_t)kv_min_u64((uint64_t)n_replicas, KV_MEMBERS_MAX);
+    call->wait_ms =
+        timeout_ms > 0 && timeout_ms < KV_QUESTION_MS ? (uint32_t)timeout_ms : KV_QUESTION_MS;
+    (void)!kv_redis_ask_step(
+        call, KV__REQUEST__COMMAND_STATUS, &kv__status__descriptor, answer_wait);
 }
 
 void kv_redis_translate_lolwut(struct kv_redis_call *call)

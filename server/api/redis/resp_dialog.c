@@ -85,13 +85,15 @@ static bool add_question(struct kv_pipeline_command *command, const struct kv_re
 {
     struct kv_op *op = &command->request.op;
 
-    if (call->question.size == 0) {
+    if (call->question.size == 0 && call->n_replicas == 0) {
         return true;
     }
     op->question = kv_arena_alloc(&command->request.batch->arena, sizeof *op->question);
     if (op->question) {
         *op->question = (struct kv_op_question){.bytes = call->question,
                                                 .only_id = call->asked_id,
+                                                .n_replicas = call->n_replicas,
+                                                .wait_ms = call->wait_ms,
                                                 .needs_one = call->has_asked_for_place};
     }
     return op->question != NULL;

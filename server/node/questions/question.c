@@ -186,6 +186,9 @@ void kv_node_receive_question(struct kv_node *node,
     Kv__Answer head = KV__ANSWER__INIT;
     struct kv_buf answer;
 
+    if (kv_node_receive_holding(node, from_id, bulk)) {
+        return;
+    }
     kv_buf_init(&answer, KV_ANSWER_BYTES_MAX);
     head.id = question->id;
     if (bulk.size > 0 && bulk.data[0] == KV_QUESTION_OF_ACTIVITY) {
