@@ -6,6 +6,7 @@
 #include "common/text/spelling.h"
 #include "proto/bytes.h"
 #include "proto/shards/slot.h"
+#include "server/api/redis/exports.h"
 #include "server/machine/access/users.h"
 #include "server/machine/state/evict_streams.h"
 #include "server/net/auth/logins.h"
@@ -27,6 +28,7 @@ enum kind {
     LIMIT_ABOVE_MEMORY,
     WRITES_DELAYED,
     PIPELINED_ASK,
+    EXPORT_INCOMPLETE,
     STREAMS_FILL_STORE,
     TABLE_WITHOUT_BACKUP,
     TABLE_UNPROTECTED,
@@ -45,6 +47,7 @@ static const char *const names[KV_WARNING_KINDS] = {
     [LIMIT_ABOVE_MEMORY] = "data-limit-above-memory",
     [WRITES_DELAYED] = "writes-delayed",
     [PIPELINED_ASK] = "ask-in-pipeline",
+    [EXPORT_INCOMPLETE] = "export-incomplete",
     [STREAMS_FILL_STORE] = "streams-fill-store",
     [TABLE_WITHOUT_BACKUP] = "table-without-backup",
     [TABLE_UNPROTECTED] = "table-unprotected",
@@ -238,6 +241,23 @@ static void look_at_asks(const struct kv_node *node, struct kv_warning_list *fou
     }
 }
 
+static void look_at_exports(const struct kv_server *server, struct kv_warning_list *found)
+{
+    if (kv_resp_export_lacks(server, KV_LACKS_FIELD_TTLS)) {
+        add(found,
+            EXPORT_INCOMPLETE,
+            "the last RDB file of this node lacks the TTLs of hash fields: send CONFIG SET "
+            "rdb-target redis or valkey, and take it again");
+    }
+    if (kv_resp_export_lacks(server, KV_LACKS_LIBRARIES)) {
+        add(found,
+            EXPORT_INCOMPLETE,
+            "the last RDB file or FUNCTION DUMP of this node lacks function libraries that its "
+            "target would refuse: outside of their functions they may use only "
+            "redis.register_function");
+    }
+}
+
 static const char *and_others(const struct kv_dynamo_finding *finding)
 {
     return finding->count > 1 ? " (among others)" : "";
@@ -401,6 +421,7 @@ look(struct kv_warnings *warnings, const struct kv_node *node, const struct kv_n
     if (status->shard.number > KV_HOME_SHARD) {
         look_at_asks(node, &found);
     }
+    look_at_exports(warnings->server, &found);
     look_at_tables(warnings, &status->settings, kept_bytes, &found);
     kv_security_warn_of_files(warnings->security, add_of_tls_files, &found);
     kv_security_warn_of_options(warnings->security,

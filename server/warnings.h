@@ -8,8 +8,9 @@
 #include "server/security.h"
 
 /* Three of each TLS keeper, six of the options, three of the data, three of tables, seven of
- * delays, one of stalled writes, one to spare, and one for the disk of each member. */
-enum { KV_WARNINGS_MAX = 27 + KV_MEMBERS_MAX };
+ * delays, one of stalled writes, two of exports, one to spare, and one for the disk of each
+ * member. */
+enum { KV_WARNINGS_MAX = 29 + KV_MEMBERS_MAX };
 
 /* The text identifies a warning, so it has no figure that changes while the trouble lasts. */
 struct kv_warning {

@@ -142,6 +142,9 @@ struct kv_redis_host {
      * *ret_why may then continue the error. NULL: there are no other members. */
     uint64_t (*tie)(struct kv_redis_call *call, uint64_t target_id, const char **ret_why);
     void (*untie)(struct kv_redis_host *host, uint64_t number);
+    /* For FUNCTION DUMP: removes the libraries that the servers of rdb-target would refuse, and
+     * reports that. Returns how many stay. May be NULL. */
+    size_t (*keep_portable)(struct kv_redis_host *host, struct kv_slice *libraries, size_t n);
     /* Answers SLOWLOG or COMMANDLOG. NULL, as are then the limits: there are no logs. */
     void (*use_log)(struct kv_redis_call *call, struct kv_redis_log_use use);
     struct kv_redis_log_limits logs[KV_REDIS_LOGS];

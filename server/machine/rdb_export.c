@@ -7,6 +7,7 @@
 #include "common/text/number.h"
 #include "proto/keyspace.h"
 #include "server/machine/commands/types/stream.h"
+#include "server/machine/script/portable.h"
 #include "server/machine/store/shards/filter.h"
 #include "server/machine/store/zset_index.h"
 
@@ -18,6 +19,7 @@ enum {
     PIECE_BYTES = 256 * KV_KIB,
     PIECE_STEPS = KV_READ_SLICE_STEPS,
     STRING_STEP_BYTES = 32 * KV_KIB,
+    REFUSED_NAMES_BYTES = 256,
 };
 
 /* What a file may lack. */
@@ -31,6 +33,7 @@ enum loss {
     LIMITERS,
     RESERVED_KEYS,
     FENCED_KEYS,
+    LIBRARIES,
     LOSSES
 };
 
@@ -44,6 +47,7 @@ static const char *const loss_names[LOSSES] = {
     [LIMITERS] = "rate limiters",
     [RESERVED_KEYS] = "keys of no database",
     [FENCED_KEYS] = "keys of fenced slots, which another shard takes over",
+    [LIBRARIES] = "function libraries that the target would refuse",
 };
 
 struct kv_rdb_export {
@@ -56,7 +60,8 @@ struct kv_rdb_export {
     void (*step)(struct kv_rdb_export *rdb);
     size_t n_steps; /* of the present piece */
 
-    size_t library; /* the place of the next one */
+    size_t library;                          /* the place of the next one */
+    char refused_names[REFUSED_NAMES_BYTES]; /* of the first libraries that are left out */
     struct kv_slot_filter served;
     struct kv_tree_cursor keys;
 
@@ -378,18 +383,21 @@ static void put_end(struct kv_rdb_export *rdb)
         if (rdb->losses[i] > 0) {
             kv_format(report->left_out + at,
                       sizeof report->left_out - at,
-                      "%s%s (%" PRIu64 ")",
+                      "%s%s (%" PRIu64 "%s)",
                       at > 0 ? "; " : "",
                       loss_names[i],
-                      rdb->losses[i]);
+                      rdb->losses[i],
+                      i == LIBRARIES ? rdb->refused_names : "");
         }
     }
     if (report->left_out[0]) {
         kv_rdb_put_note(&rdb->writer, "%kvd-left-out", report->left_out);
     }
     kv_rdb_put_end(&rdb->writer);
-    report->needs_target = rdb->losses[FIELD_TTLS] || rdb->losses[ACTIVE_TIMES] ||
-                           rdb->losses[OLDER_FORMS] || rdb->losses[JSON_TYPES];
+    report->lacks_field_ttls = rdb->losses[FIELD_TTLS] > 0;
+    report->lacks_libraries = rdb->losses[LIBRARIES] > 0;
+    report->needs_target |= rdb->losses[FIELD_TTLS] || rdb->losses[ACTIVE_TIMES] ||
+                            rdb->losses[OLDER_FORMS] || rdb->losses[JSON_TYPES];
     report->is_complete = true;
 }
 
@@ -470,15 +478,41 @@ static void begin_keys(struct kv_rdb_export *rdb)
     rdb->step = put_key;
 }
 
+/* A name has only letters, digits and underscores, and each user may list it. */
+static void leave_library_out(struct kv_rdb_export *rdb, const struct kv_scripts_item *library)
+{
+    const size_t at = strlen(rdb->refused_names);
+
+    rdb->losses[LIBRARIES]++;
+    if (at + sizeof ", " + library->name.size <= sizeof rdb->refused_names) {
+        kv_format(rdb->refused_names + at,
+                  sizeof rdb->refused_names - at,
+                  "%s %.*s",
+                  at > 0 ? "," : ":",
+                  (int)library->name.size,
+                  (const char *)library->name.data);
+    }
+    rdb->report.needs_target = rdb->report.needs_target ||
+                               kv_script_is_portable(library->body, KV_RDB_FOR_REDIS) ||
+                               kv_script_is_portable(library->body, KV_RDB_FOR_VALKEY);
+}
+
 static void put_library(struct kv_rdb_export *rdb)
 {
     const struct kv_scripts *scripts = rdb->machine->scripts;
 
-    if (rdb->library < kv_scripts_place(scripts, KV_SCRIPTS_LIBRARY + 1)) {
-        kv_rdb_put_library(&rdb->writer, kv_scripts_at(scripts, rdb->library++)->body);
-    } else {
+    if (rdb->library == kv_scripts_place(scripts, KV_SCRIPTS_LIBRARY + 1)) {
         rdb->step = rdb->options.skips_keys ? put_end : begin_keys;
+        return;
     }
+    const struct kv_scripts_item *library = kv_scripts_at(scripts, rdb->library++);
+
+    if (kv_script_is_portable(library->body, rdb->writer.target)) {
+        kv_rdb_put_library(&rdb->writer, library->body);
+    } else {
+        leave_library_out(rdb, library);
+    }
+    rdb->n_steps = PIECE_STEPS; /* a body may run long */
 }
 
 static void begin_file(struct kv_rdb_export *rdb)

@@ -26,7 +26,8 @@ struct kv_rdb_export_report {
     uint64_t n_keys;
     uint64_t size_bytes;
     /* Of a complete file: what it lacks, as "rate limiters (2), ..."; "": nothing. */
-    char left_out[768];
+    char left_out[1024];
+    bool lacks_field_ttls, lacks_libraries;
     bool needs_target; /* a file for another target would have some of that */
 };
 
@@ -37,7 +38,8 @@ int kv_rdb_export_open(const struct kv_rdb_export_options *options,
 void kv_rdb_export_close(struct kv_rdb_export *rdb);
 
 /* Appends the next piece of a file that is not complete. A piece has at most 256 KiB and one
- * element, and may be empty. It takes a few milliseconds, and the time to check one JSON document.
+ * element, and may be empty. It takes a few milliseconds, and the time to check one JSON document
+ * or library.
  *
  * Each call gets the same machine, which nothing else reads or changes from the first call on.
  * After an error the export can only be closed.

@@ -431,7 +431,7 @@ struct kv_node_turns {
 };
 
 /* The warnings of one kind that are in force (server/warnings.h). */
-enum { KV_WARNING_KINDS = 14 };
+enum { KV_WARNING_KINDS = 15 };
 struct kv_warning_count {
     const char *kind; /* static */
     unsigned count;

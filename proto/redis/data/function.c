@@ -215,9 +215,13 @@ void kv_redis_render_function_list(const struct kv_redis_call *call,
 void kv_redis_translate_function_all(struct kv_redis_call *call)
 {
     Kv__LibraryList *list = ask_list(call);
+    bool has_json;
 
     if (list) {
         list->with_text = kv_redis_is_variant(call, KV_REDIS_WITH_TEXT);
+        /* For a target, FUNCTION DUMP runs the body of each library. */
+        call->is_long =
+            list->with_text && kv_redis_rdb_target(call->host, &has_json) != KV_RDB_FOR_ANY;
     }
 }
 
@@ -253,14 +257,17 @@ void kv_redis_render_function_dump(const struct kv_redis_call *call,
 {
     const Kv__LibraryListResult *result = reply->library_list;
     struct kv_slice *codes = calloc(result->n_libraries + 1, sizeof *codes);
+    size_t n = result->n_libraries;
     struct kv_buf payload;
 
-    (void)call;
     for (size_t i = 0; codes && i < result->n_libraries; i++) {
         codes[i] = kv_slice_of_proto(result->libraries[i]->text);
     }
+    if (codes && call->host->keep_portable) {
+        n = call->host->keep_portable(call->host, codes, n);
+    }
     kv_buf_init(&payload, KV_WHOLE_BYTES_MAX);
-    if (codes && kv_rdb_write_libraries(codes, result->n_libraries, &payload) == 0) {
+    if (codes && kv_rdb_write_libraries(codes, n, &payload) == 0) {
         kv_redis_write_bulk(out, kv_slice_of(payload.data, payload.size));
     } else {
         kv_redis_write_error(out, "ERR the server has no memory for the payload");

@@ -4,6 +4,7 @@
 
 #include "proto/redis/host.h"
 #include "proto/redis/redis.h"
+#include "server/api/redis/exports.h"
 #include "server/machine/store/shards/table.h"
 #include "server/net/pipeline/pipeline.h"
 
@@ -41,6 +42,7 @@ struct kv_resp_server {
     struct kv_resp_asks asks[KV_RESP_ASKS_MAX]; /* under the lock */
     atomic_size_t n_asks;
     struct kv_resp_ties ties;
+    _Atomic uint64_t lack_ends_ns[KV_EXPORT_LACKS]; /* of kv_resp_export_lacks() */
 };
 
 /* What its connections on one thread share. */
@@ -259,6 +261,8 @@ void kv_resp_recheck_pop(struct resp_conn *resp);
 void kv_resp_end_pop(struct resp_conn *resp, struct kv_net_answer *answer, struct kv_slice bytes);
 
 /* --- resp_sync.c --- */
+/* As in struct kv_redis_host. */
+size_t kv_resp_keep_portable(struct kv_redis_host *host, struct kv_slice *libraries, size_t n);
 /* Tells whether a call with a request is a SYNC that gets an RDB file. */
 bool kv_resp_sync_is_wanted(const struct resp_conn *resp, const struct kv_redis_call *call);
 /* Asks for the first piece of that call, which was just checked. KV_NO_MEMORY, KV_BUSY. */

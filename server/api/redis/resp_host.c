@@ -328,6 +328,7 @@ static void open_host(struct kv_server *server)
                                    .check_setting = check_setting,
                                    .is_overfull = is_overfull,
                                    .check_in_steps = check_in_steps,
+                                   .keep_portable = kv_resp_keep_portable,
                                    .has_peers = true,
                                    .has_sentinel = server->options.config->listen_sentinel[0],
                                    .tracked_keys_max = TRACKED_KEYS_DEFAULT,

@@ -6,6 +6,7 @@
 #include "common/log.h"
 #include "server/api/redis/resp_conn.h"
 #include "server/machine/rdb_export.h"
+#include "server/machine/script/portable.h"
 #include "server/node/view.h"
 
 #include <inttypes.h>
@@ -13,6 +14,7 @@
 #include <string.h>
 
 enum { MARK_BYTES = 40 };
+#define LACK_WARNING_NS (3600 * UINT64_C(1000000000))
 
 /* A transfer. It lies in the batch of its call. */
 struct resp_sync {
@@ -36,6 +38,40 @@ static void make_piece(void *arg, struct kv_machine *machine, struct kv_buf *to)
     struct resp_sync *sync = arg;
 
     sync->error.status = kv_rdb_export_next(sync->rdb, machine, to, &sync->error);
+}
+
+/* ---------------------------------------------------------------- what exports lack */
+
+static void note_lack(const struct kv_server *server, enum kv_export_lack lack, bool lacks)
+{
+    kv_resp_server_of(server)->lack_ends_ns[lack] =
+        lacks ? server->options.now_ns() + LACK_WARNING_NS : 0;
+}
+
+bool kv_resp_export_lacks(const struct kv_server *server, enum kv_export_lack lack)
+{
+    return kv_api_redis.is_on(server->options.config) &&
+           server->options.now_ns() < kv_resp_server_of(server)->lack_ends_ns[lack];
+}
+
+/* With the default target the payload may be for kvd, so it keeps all. Redis then refuses its
+ * FUNCTION RESTORE with the cause, and loses nothing. */
+size_t kv_resp_keep_portable(struct kv_redis_host *host, struct kv_slice *libraries, size_t n)
+{
+    bool has_json;
+    const enum kv_rdb_target target = kv_redis_rdb_target(host, &has_json);
+    size_t n_kept = 0;
+
+    if (target == KV_RDB_FOR_ANY) {
+        return n;
+    }
+    for (size_t i = 0; i < n; i++) {
+        if (kv_script_is_portable(libraries[i], target)) {
+            libraries[n_kept++] = libraries[i];
+        }
+    }
+    note_lack(host->arg, KV_LACKS_LIBRARIES, n_kept < n);
+    return n_kept;
 }
 
 /* ---------------------------------------------------------------- the end */
@@ -99,6 +135,10 @@ static void finish(struct resp_conn *resp)
                "to=%s what=\"%s\"",
                resp->conn.address,
                report->left_out);
+    }
+    note_lack(resp->conn.thread->server, KV_LACKS_LIBRARIES, report->lacks_libraries);
+    if (!resp->client.replconf.only_functions) {
+        note_lack(resp->conn.thread->server, KV_LACKS_FIELD_TTLS, report->lacks_field_ttls);
     }
     kv_resp_count(resp, sync->call, kv_slice_of(NULL, 0), duration_ns);
     forget(resp);

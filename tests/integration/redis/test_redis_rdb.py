@@ -13,8 +13,9 @@ import pytest
 import backups
 import newest
 import released
+import troubles
 from importer import Importer
-from kvcluster import HOST, KVD, MIB, PATIENCE_S, WITH_REDIS, Cluster, kv, wait_until
+from kvcluster import HOST, KVD, MIB, PATIENCE_S, WITH_REDIS, Cluster, kv, run_kvctl, wait_until
 from redis_content import (LATER_S, LIBRARY, assert_equal, content, fill, pairs, redis_on_port, run,
                            stream)
 from resp import Resp, ask, decode, say
@@ -196,6 +197,66 @@ def test_what_cannot_be_carried_is_reported(cluster, node, kvd, tmp_path, packag
     assert lacks in (tmp_path / "loader.log").read_text()
     backups.save(cluster.endpoints(), tmp_path / "backup")
     assert f"kvd export: left out {lacks}" in export(tmp_path / "backup", tmp_path, "--rdb")
+
+
+# The top of a library that kvd loads, and the targets that load it too.
+BODIES = {
+    "plain": ("local v, s = redis.REDIS_VERSION, ('a'):upper()", "any older redis valkey"),
+    "cjson": ("local encode = cjson.encode", ""),
+    "pairs": ("for _ in pairs({}) do end", ""),
+    "call": ("local call = redis.call", ""),
+    "absent": ("local x = redis.absent", ""),
+    "number": ("redis.register_function(1, function() end)", ""),
+    "server": ("local api = server", "valkey"),
+    "log": ("redis.log(redis.LOG_DEBUG, 'x')", "older redis"),
+    "zero": ("local zero = '\0'", "redis"),
+}
+
+
+def libraries(server):
+    return {fields[1].decode() for fields in decode(say(server, "FUNCTION LIST"))}
+
+
+@pytest.mark.parametrize("target, package", [
+    ("any", "debian"), ("any", "valkey-server"), ("older", "debian"), ("redis", "redis-server"),
+    ("valkey", "valkey-server")])
+def test_a_library_that_the_target_refuses_is_left_out(cluster, node, kvd, tmp_path, target,
+                                                       package):
+    run(kvd, [("SET", "key", 1), ("CONFIG", "SET", "rdb-target", target)] + [
+        ("FUNCTION", "LOAD", f"#!lua name={name}\n{body}\n"
+         f"redis.register_function('f_{name}', function() return cjson.encode(7) end)")
+        for name, (body, _) in BODIES.items()])
+    kept = {name for name, (_, targets) in BODIES.items() if target in targets.split()}
+    lacking = sorted(set(BODIES) - kept)
+    lacks = f"libraries that the target would refuse ({len(lacking)}: {', '.join(lacking)})"
+    log = Log(node)
+    download(node, tmp_path)
+    log.wait_for(re.escape(lacks))
+    assert "lacks function libraries" in troubles.shown(node)["export-incomplete"]
+    payload = decode(say(kvd, "FUNCTION DUMP"))
+    with loaded(tmp_path, package) as back:
+        assert run(back, [("GET", "key"), ("FCALL", "f_plain", 0)]) == [b"1", b"7"]
+        assert libraries(back) == kept
+        if target != "any":
+            assert back.call("FUNCTION", "RESTORE", payload, "FLUSH") == OK
+            assert libraries(back) == kept
+    backups.save(cluster.endpoints(), tmp_path / "backup")
+    assert lacks in export(tmp_path / "backup", tmp_path, "--rdb-target", target)
+    # Without a target the payload may be for kvd.
+    assert kvd.call("FUNCTION", "RESTORE", payload, "FLUSH") == OK
+    assert libraries(kvd) == (set(BODIES) if target == "any" else kept)
+
+
+def test_the_status_warns_of_a_file_without_ttls_of_fields(node, kvd, tmp_path):
+    run(kvd, [("HSET", "private", "a", 1), ("HEXPIRE", "private", 600, "FIELDS", 1, "a")])
+    download(node, tmp_path)
+    download(node, tmp_path, option="--functions-rdb")
+    status = run_kvctl(node.endpoint(), "status")
+    assert status.returncode == 0 and "TTL" not in status.stdout
+    assert "lacks the TTLs of hash fields" in status.stderr and "private" not in status.stderr
+    assert say(kvd, "CONFIG SET rdb-target redis") == OK
+    download(node, tmp_path)
+    wait_until(lambda: "export-incomplete" not in troubles.shown(node), "the warning ends")
 
 
 def test_only_functions(node, kvd, tmp_path):
