@@ -17,6 +17,8 @@ enum kv_since {
     KV_SINCE_GATED_CALLS = 12,
     /* A raise of the revision of an unwritten store leaves its first revision readable. */
     KV_SINCE_EMPTY_RAISE = 13,
+    /* A restore of the state begins at a revision of at most 14 digits. */
+    KV_SINCE_SHORT_REVISIONS = 13,
     /* A limit that Redis lacks ends a whole MULTI, with nothing changed. */
     KV_SINCE_WHOLE_MULTI = 13,
     /* Quiet and protected keys keep their history, and holds may last an hour. */

@@ -39,8 +39,7 @@ static int is_backup(const struct dirent *entry)
     return parse_name(entry->d_name, &time_ms);
 }
 
-/* Reads the items HEAD and SETTING, with which the first block begins. False: it has no HEAD. */
-static bool read_items(struct kv_slice block, struct kv_folder_backup *backup)
+bool kv_folder_read_head(struct kv_slice block, struct kv_folder_backup *backup)
 {
     bool has_head = false;
 
@@ -53,6 +52,7 @@ static bool read_items(struct kv_slice block, struct kv_folder_backup *backup)
             return false;
         }
         if (block.data[0] == KV_ITEM_HEAD && size >= KV_ITEM_HEAD_FIXED) {
+            backup->machine_version = kv_get_u32(body + 4);
             backup->first.revision = (int64_t)kv_get_u64(body + 8);
             backup->cluster_time_ms = (int64_t)kv_get_u64(body + 24);
             has_head = true;
@@ -119,7 +119,7 @@ read_backup(const struct kv_disk *disk, enum kv_folder_depth depth, struct kv_fo
     backup->first.index = kv_snapshot_reader_meta(reader)->index;
     kv_snapshot_reader_allow_padding(reader);
     status = kv_snapshot_reader_next(reader, &raw, fault);
-    if (status >= 0 && !read_items(kv_slice_of(raw.data, raw.size), backup)) {
+    if (status >= 0 && !kv_folder_read_head(kv_slice_of(raw.data, raw.size), backup)) {
         status = kv_error_set(
             fault, KV_CORRUPT, "%s/%s does not begin with a state", disk->name, backup->name);
     }

@@ -34,6 +34,7 @@ struct kv_folder_backup {
 
     uint64_t cluster_id;
     uint32_t crc; /* of its head */
+    uint32_t machine_version;
     int64_t cluster_time_ms;
     int64_t epoch_ms;
     unsigned lineage;             /* counts from 0; the same for the backups of one cluster */
@@ -81,6 +82,9 @@ int kv_folder_read_one(const char *path,
 void kv_folder_arrange(struct kv_folder *folder);
 /* Leaves out the files that are known to be of another cluster. */
 void kv_folder_keep_cluster(struct kv_folder *folder, uint64_t cluster_id);
+/* Reads the machine version, first.revision, the cluster time and the epoch from the first block of
+ * a state. False: it is no first block. */
+bool kv_folder_read_head(struct kv_slice block, struct kv_folder_backup *backup);
 /* Reads the number of keys from the last block of a state. False: it is no last block. */
 bool kv_folder_read_keys(struct kv_slice block, uint64_t *ret_keys);
 /* Tells whether the state of `later` can have grown from that of `earlier`. The cluster id alone

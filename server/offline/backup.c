@@ -1,10 +1,12 @@
 #include "server/offline/backup.h"
 
+#include "proto/gates.h"
 #include "raft/io/disk_posix.h"
 #include "server/backups/folder.h"
 #include "server/machine/snapshot/shards.h"
 #include "server/machine/snapshot/snapshot.h"
 #include "server/machine/store/shards/table.h"
+#include "server/offline/successor.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -22,6 +24,7 @@ struct kv_backup {
     struct kv_disk disk;
     struct kv_snapshot_reader *reader;
     char *folder;
+    char *name;
     uint64_t size_bytes;
     int64_t next_ms; /* when to show how far it is; 0: never */
     bool is_shown;
@@ -53,8 +56,11 @@ int kv_backup_open(const char *path, struct kv_backup **ret_backup, struct kv_er
         backup->folder[name == path ? 1 : name - path] = '\0';
     }
     name = name ? name + 1 : path;
+    backup->name = strdup(name);
     errno = 0;
-    if (stat(path, &what) != 0 || !S_ISREG(what.st_mode)) {
+    if (!backup->name) {
+        status = kv_error_set(ret_error, KV_NO_MEMORY, "no memory");
+    } else if (stat(path, &what) != 0 || !S_ISREG(what.st_mode)) {
         status = kv_error_set(ret_error,
                               KV_NOT_FOUND,
                               "cannot read %.400s: %s",
@@ -115,12 +121,46 @@ void kv_backup_close(struct kv_backup *backup)
     kv_disk_posix_close(backup->posix);
     kv_shard_table_release(backup->table);
     free(backup->folder);
+    free(backup->name);
     free(backup);
 }
 
 const struct kv_snapshot_meta *kv_backup_meta(const struct kv_backup *backup)
 {
     return kv_snapshot_reader_meta(backup->reader);
+}
+
+int kv_backup_read_origin(const struct kv_backup *backup,
+                          struct kv_restore_origin *ret_origin,
+                          struct kv_error *ret_error)
+{
+    const struct kv_snapshot_meta *meta = kv_backup_meta(backup);
+    struct kv_snapshot_reader *reader = NULL;
+    struct kv_folder_backup head = {};
+    struct kv_buf raw;
+    int status = kv_snapshot_reader_open(&backup->disk, backup->name, 0, &reader, ret_error);
+
+    kv_buf_init(&raw, KV_SNAPSHOT_BLOCK_BYTES_MAX);
+    status = status ? status : kv_snapshot_reader_next(reader, &raw, ret_error);
+    /* The loader names the fault of a block without a head, as in a backup of a newer kvd. */
+    if (status == 1 && !kv_folder_read_head(kv_buf_slice(&raw), &head)) {
+        head = (struct kv_folder_backup){};
+    }
+    kv_buf_deinit(&raw);
+    kv_snapshot_reader_close(reader);
+    if (status < 0) {
+        return status;
+    }
+    *ret_origin = (struct kv_restore_origin){
+        .last_index = meta->index,
+        .last_term = meta->term,
+        .cluster_id = meta->cluster_id,
+        .revision = head.first.revision,
+        .time_ms = head.epoch_ms != 0 ? head.epoch_ms + head.cluster_time_ms : 0,
+        .is_before_short_revisions = head.machine_version < KV_SINCE_SHORT_REVISIONS,
+    };
+    status = kv_restore_last_member(meta->configuration, &ret_origin->last_member);
+    return status ? kv_error_set(ret_error, status, "the members in the backup are damaged") : 0;
 }
 
 /* The state begins with the versions of what made it. */

@@ -7,6 +7,7 @@
 #include "server/machine/machine.h"
 
 struct kv_backup;
+struct kv_restore_origin;
 struct kv_shard_table;
 
 /* Checks the head. KV_NOT_FOUND; KV_CORRUPT; KV_WRONG_NODE: of a newer format; KV_WRONG_TYPE:
@@ -18,6 +19,11 @@ int kv_backup_open(const char *path,
 void kv_backup_close(struct kv_backup *backup);
 /* Borrowed from the backup. */
 const struct kv_snapshot_meta *kv_backup_meta(const struct kv_backup *backup);
+/* Reads what the head and the first block say of the cluster. kv_backup_next() still gives that
+ * block. KV_CORRUPT, KV_IO, KV_NO_MEMORY. */
+int kv_backup_read_origin(const struct kv_backup *backup,
+                          struct kv_restore_origin *ret_origin,
+                          struct kv_error *ret_error) KV_MUST_CHECK;
 /* Takes a struct kv_backup; as kv_restore.next. The first block is also loaded: KV_UNSUPPORTED, a
  * newer kvd has made it. What was read before an error is void. */
 int kv_backup_next(void *backup, struct kv_buf *raw, struct kv_error *ret_error) KV_MUST_CHECK;

@@ -59,13 +59,7 @@ static int load_backup(const char *path, struct replay *replay, struct kv_error 
     int status = kv_backup_open(path, &backup, ret_error);
 
     if (status == 0) {
-        const struct kv_snapshot_meta *meta = kv_backup_meta(backup);
-
-        replay->origin = (struct kv_restore_origin){meta->index, meta->term, 0, meta->cluster_id};
-        status = note_members(replay, meta->configuration);
-        if (status != 0) {
-            (void)kv_error_set(ret_error, status, "the members in %.300s are damaged", path);
-        }
+        status = kv_backup_read_origin(backup, &replay->origin, ret_error);
     }
     if (status == 0) {
         status = kv_backup_load(backup, &replay->machine, ret_error);

@@ -252,8 +252,10 @@ static int make_cluster(const struct kv_disk *disk,
                         const struct kv_left_out *left_out,
                         struct kv_error *ret_error)
 {
-    const struct kv_restore_origin origin = {
-        node->log.last_index, node->log.last_term, node->members.last_id, node->cluster_id};
+    const struct kv_restore_origin origin = {.last_index = node->log.last_index,
+                                             .last_term = node->log.last_term,
+                                             .last_member = node->members.last_id,
+                                             .cluster_id = node->cluster_id};
     struct kv_restore restore;
     struct kv_buf entry = {0};
     struct kv_state_view view = {0};

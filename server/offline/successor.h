@@ -4,15 +4,20 @@
 
 #include "raft/offline/restore.h"
 
-/* What a new cluster is from now on: new ids, a boundary of this time, and the entry Restored.
- * last_index, last_term, last_member: of the lost cluster, as far as they are known. The entry is
- * in the buffer. KV_INVALID: the clock of this machine is wrong; KV_NO_MEMORY. */
+/* The lost cluster, as far as it is known. */
 struct kv_restore_origin {
     uint64_t last_index;
     uint64_t last_term;
     uint64_t last_member;
     uint64_t cluster_id;
+    int64_t revision;
+    int64_t time_ms; /* Unix time at which the cluster had that revision; 0: unknown */
+    /* A release before 0.13.0 can restore the state too, and may have done so. */
+    bool is_before_short_revisions;
 };
+
+/* What a new cluster is from now on: new ids, a boundary of this time, and the entry Restored. The
+ * entry is in the buffer. KV_INVALID: the clock of this machine is wrong; KV_NO_MEMORY. */
 int kv_restore_plan(const struct kv_restore_origin *origin,
                     struct kv_buf *entry,
                     struct kv_restore *ret_restore,
