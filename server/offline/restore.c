@@ -144,15 +144,7 @@ static int restore_file(const char *path, const char *directory, struct kv_error
     struct kv_restore_origin origin;
     int status = kv_backup_open(path, &backup, ret_error);
 
-    if (status == 0) {
-        const struct kv_snapshot_meta *meta = kv_backup_meta(backup);
-
-        origin = (struct kv_restore_origin){meta->index, meta->term, 0, meta->cluster_id};
-        status = kv_restore_last_member(meta->configuration, &origin.last_member);
-        if (status != 0) {
-            (void)!kv_error_set(ret_error, status, "the members in the backup are damaged");
-        }
-    }
+    status = status ? status : kv_backup_read_origin(backup, &origin, ret_error);
     if (status == 0) {
         status = restore_into(directory, &origin, kv_backup_next, backup, ret_error);
     }
