@@ -168,12 +168,14 @@ int kv_past_load(const char *directory,
     struct replay replay = {.moment = moment};
     struct kv_folder_backup *backup = NULL;
     struct kv_folder folder;
+    int64_t lead = 0;
     int status = kv_folder_read(directory, KV_FOLDER_LOGS, &folder, ret_error);
 
     if (status != 0) {
         return status;
     }
     if (choice->cluster_id != 0) {
+        lead = kv_restore_lead(&folder, choice->cluster_id);
         kv_folder_keep_cluster(&folder, choice->cluster_id);
     }
     /* Each round that fails rules out one backup. */
@@ -196,6 +198,9 @@ int kv_past_load(const char *directory,
                backup->name,
                replay.origin.last_index,
                kv_machine_revision(replay.machine));
+        kv_restore_note_state(&replay.origin, replay.machine);
+        replay.origin.lead =
+            choice->cluster_id != 0 ? lead : kv_restore_lead(&folder, backup->cluster_id);
         *ret_machine = replay.machine;
         *ret_origin = replay.origin;
     } else {

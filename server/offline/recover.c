@@ -252,16 +252,18 @@ static int make_cluster(const struct kv_disk *disk,
                         const struct kv_left_out *left_out,
                         struct kv_error *ret_error)
 {
-    const struct kv_restore_origin origin = {.last_index = node->log.last_index,
-                                             .last_term = node->log.last_term,
-                                             .last_member = node->members.last_id,
-                                             .cluster_id = node->cluster_id};
+    struct kv_restore_origin origin = {.last_index = node->log.last_index,
+                                       .last_term = node->log.last_term,
+                                       .last_member = node->members.last_id,
+                                       .cluster_id = node->cluster_id};
     struct kv_restore restore;
     struct kv_buf entry = {0};
     struct kv_state_view view = {0};
     char folder[32];
-    int status = kv_restore_plan(&origin, &entry, &restore, ret_error);
+    int status;
 
+    kv_restore_note_state(&origin, node->machine);
+    status = kv_restore_plan(&origin, &entry, &restore, ret_error);
     if (status == 0 && kv_machine_view_open(node->machine, &view.view) != 0) {
         status = kv_error_set(ret_error, KV_NO_MEMORY, "no memory");
     }

@@ -3,8 +3,10 @@
 #include "client/kvctl/cli/routing.h"
 #include "client/kvctl/config/config.h"
 #include "common/limits.h"
+#include "server/backups/pace.h"
 
 #include <inttypes.h>
+#include <time.h>
 
 /* The source is written until the cutover. At 1,000 writes a second this lasts for 11 days. */
 enum { MARGIN = 1000 * 1000 * 1000 };
@@ -64,6 +66,15 @@ static int send_raise(struct kvctl *kvctl, int64_t source_revision, struct kv_er
                : status;
 }
 
+static void warn_of_backups(struct kvctl *kvctl, int64_t revision)
+{
+    if (revision > kv_pace_revision((int64_t)time(nullptr) * 1'000'000)) {
+        fputs("kvctl import: warning: save a new backup. A restore of an earlier one may begin "
+              "below the raised revision\n",
+              kvctl->err);
+    }
+}
+
 int kvctl_raise_revision(struct kvctl *kvctl, int64_t source_revision, struct kv_error *ret_error)
 {
     const bool is_asked = kvctl->args.set[KVCTL_RAISE_REVISION];
@@ -78,6 +89,7 @@ int kvctl_raise_revision(struct kvctl *kvctl, int64_t source_revision, struct kv
     if (is_asked || is_empty) {
         status = send_raise(kvctl, source_revision, &why);
         if (status == 0) {
+            warn_of_backups(kvctl, source_revision + MARGIN);
             return 1;
         }
         if (is_asked ||

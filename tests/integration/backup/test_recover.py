@@ -66,6 +66,7 @@ def test_a_survivor_becomes_a_cluster(survivor, tmp_path):
         everything = kv.KeyRange(special=kv.KeyRange.ALL)
         assert client.call(count=kv.Count(range=everything)).count.count == 301
         assert client.get(b"a", at_revision=revision).code == kv.COMPACTED
+        assert revision + 10**12 < client.put(b"a", b"recovered").revision < 10**14
         client.close()
 
 

@@ -13,12 +13,15 @@ int kv_validate_restored(const Kv__Request *request,
     const Kv__Restored *command = request->restored;
 
     (void)settings;
-    if (command->now_us > KV_RESTORED_US_MAX || command->boundary >= INT64_MAX) {
+    if (command->now_us > KV_RESTORED_US_MAX || command->boundary >= INT64_MAX ||
+        command->revision > KV_RESTORED_US_MAX) {
         return kv_error_set(ret_error,
                             KV_INVALID,
-                            "no cluster begins at %" PRIu64 " us, index %" PRIu64,
+                            "no cluster begins at %" PRIu64 " us, index %" PRIu64
+                            ", revision %" PRIu64,
                             command->now_us,
-                            command->boundary);
+                            command->boundary,
+                            command->revision);
     }
     return 0;
 }
@@ -78,27 +81,26 @@ int kv_run_restored(struct kv_machine *machine,
 {
     const Kv__Restored *command = request->restored;
     struct kv_sessions *sessions = &machine->sessions;
-    int64_t revision = machine->store.revision + 1;
+    const uint64_t next = (uint64_t)machine->store.revision + 1;
+    const uint64_t last_id = command->now_us > next ? command->now_us : next;
+    const uint64_t least = command->revision != 0 ? command->revision : command->now_us;
 
     if (command->boundary + 1 != machine->applied_index) {
         return kv_error_set(
             &answer->refusal.error, KV_INVALID, "only the first entry after a restore can be this");
     }
-    if ((int64_t)command->now_us > revision) {
-        revision = (int64_t)command->now_us;
-    }
     while (sessions->first) {
         kv_session_remove(machine, sessions->first);
     }
-    if (sessions->last_id < (uint64_t)revision) {
-        sessions->last_id = (uint64_t)revision;
+    if (sessions->last_id < last_id) {
+        sessions->last_id = last_id;
     }
     /* A token of the lost cluster must not name a user of this one. */
-    if (machine->users.revision > 0 && machine->users.last_number < (uint64_t)revision) {
-        machine->users.last_number = (uint64_t)revision;
+    if (machine->users.revision > 0 && machine->users.last_number < last_id) {
+        machine->users.last_number = last_id;
     }
     renew_leases(machine);
-    move_revision(machine, revision);
+    move_revision(machine, (int64_t)(least > next ? least : next));
     if (machine->store.shards) {
         doubt_slots(machine->store.shards);
     }

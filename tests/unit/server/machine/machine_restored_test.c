@@ -100,6 +100,26 @@ static void revisions_begin_behind_those_of_the_lost_cluster(void **state)
     assert_int_equal(kv_machine_revision(rig.machine), revision + 2);
 }
 
+static void a_named_revision_does_not_lower_the_ids_of_sessions(void **state)
+{
+    Kv__Request *request;
+
+    (void)state;
+    for (int64_t i = 0; i < 2; i++) {
+        rig.log_index += JUMP;
+        request = restored(now_us, rig.log_index);
+        request->restored->revision = JUMP;
+        machine_rig_expect(&rig, request, KV__CODE__OK);
+        machine_rig_reload(&rig);
+        assert_int_equal(kv_machine_revision(rig.machine), JUMP + i);
+        assert_int_equal(kv_machine_restored_revision(rig.machine), JUMP + i);
+        assert_true(open_session() > now_us);
+    }
+    request = restored(now_us, rig.log_index);
+    request->restored->revision = KV_RESTORED_US_MAX + 1;
+    machine_rig_expect(&rig, request, KV__CODE__INVALID);
+}
+
 static void sessions_end_and_none_is_given_again(void **state)
 {
     uint64_t before, after;
@@ -212,6 +232,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(
             revisions_begin_behind_those_of_the_lost_cluster, open_still_machine, close_machine),
+        cmocka_unit_test_setup_teardown(
+            a_named_revision_does_not_lower_the_ids_of_sessions, open_still_machine, close_machine),
         cmocka_unit_test_setup_teardown(
             sessions_end_and_none_is_given_again, open_still_machine, close_machine),
         cmocka_unit_test_setup_teardown(

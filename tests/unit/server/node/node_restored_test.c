@@ -1,5 +1,6 @@
 /* The first start of a restored node: no client sees the state as the lost cluster had it. */
 #include "common/limits.h"
+#include "server/backups/pace.h"
 #include "server/offline/restore.h"
 #include "server/offline/state.h"
 #include "tests/support/c/machine/machine_rig.h"
@@ -60,7 +61,7 @@ static void assert_served(struct cluster *cluster)
     cluster_run_ms(cluster, 1000);
     request = get(cluster);
     assert_int_equal(request->reply->code, KV__CODE__OK);
-    assert_true(request->reply->revision > INT64_C(1767225600000000));
+    assert_in_range(request->reply->revision, KV_PACE_STEP, 99'999'999'999'999);
     cluster_request_free(request);
 }
 
