@@ -1,35 +1,20 @@
 """Clients that keep running while another cluster takes the addresses of theirs."""
 
 import json
-import re
 import shutil
 import socket
 import subprocess
 
 import pytest
 
-from backups import Restored, run, save
-from kvcluster import HOST, KVCTL, KVD, PATIENCE_S, wait_until
+from backups import restore_in_place, run, save, wipe
+from kvcluster import HOST, KVCTL, PATIENCE_S, wait_until
 from kvctl_process import Staying
 from node_package import checkout
 from pythoncase import kvd
 
 pytestmark = pytest.mark.cluster(fresh=True, nodes=1)
 SERVICE = ["--prefix", "app/", "--debounce", "10ms", "--", "sh", "-c"]
-
-
-def wipe(cluster):
-    for node in cluster.nodes.values():
-        node.kill()
-        shutil.rmtree(node.directory)
-
-
-def restore_in_place(cluster, backup):
-    wipe(cluster)
-    node = cluster.nodes[1] = Restored(cluster, 1)
-    out, _ = run(KVD, "restore", backup, "--data-dir", node.directory)
-    node.node_id = int(re.search(r"--node-id (\d+)", out)[1])
-    cluster.heal()
 
 
 @pytest.fixture

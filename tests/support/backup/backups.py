@@ -1,6 +1,7 @@
 """Backups that kvctl saves and kvd restores."""
 
 import re
+import shutil
 import subprocess
 
 from kvcluster import KVCTL, KVD, PATIENCE_S, Cluster, Node
@@ -48,3 +49,19 @@ def restore(directory, backup):
     out, _ = run(KVD, "restore", backup, "--data-dir", node.directory)
     node.node_id = int(re.search(r"--node-id (\d+)", out)[1])
     return cluster
+
+
+def wipe(cluster):
+    for node in cluster.nodes.values():
+        node.kill()
+        shutil.rmtree(node.directory)
+
+
+def restore_in_place(cluster, backup, *options, **how):
+    """Replaces a cluster of one, at its address. Returns the standard error of the restore."""
+    wipe(cluster)
+    node = cluster.nodes[1] = Restored(cluster, 1)
+    out, error = run(KVD, "restore", backup, *options, "--data-dir", node.directory, **how)
+    node.node_id = int(re.search(r"--node-id (\d+)", out)[1])
+    cluster.heal()
+    return error
