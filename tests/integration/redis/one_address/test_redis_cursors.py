@@ -136,6 +136,16 @@ def test_a_script_continues_several_cursors_of_other_nodes(clients):
     assert [page[0] for page in pages] == [sorted(NAMES)[at] for at in (512, 512, 128)]
 
 
+@pytest.mark.parametrize("place, first", [(b"\0\0\0\0\0\xffname98", b"name980"),
+                                          (bytes(6), b"name0"), (b"", b"name0")])
+def test_a_client_of_kv_proto_may_attach_any_place(node, clients, place, first):
+    fill(clients[0])
+    number = (1 << 62 | 1 << 35).to_bytes(8, "little")
+    reply = node.call(script=kv.Script(text=b"return redis.call('SCAN', 2^46 + 2^35)[2][1]",
+                                       cursors=[b"short", number + place]))
+    assert reply.script.values[0].text == first
+
+
 @pytest.mark.parametrize("way", [plain, logged, read_only])
 @pytest.mark.parametrize("cursor", [1234, 3 << 40, 7 << 50 | 5, 2**63 - 1])
 def test_a_cursor_of_another_server_begins_again(clients, way, cursor):

@@ -31,14 +31,14 @@ static void fill(struct access_rig *rig, unsigned n)
 
 #define SCAN_STEP                                              \
     "script { text: 'local r = redis.call(\"scan\", ARGV[1]) " \
-    "return {tostring(tonumber(r[1])), #r[2], r[2][1]}' arguments: '%s' %s }"
+    "return {tostring(tonumber(r[1])), #r[2], r[2][1]}' arguments: '%s' }"
 
 /* Makes a step of SCAN in a script, and replaces the cursor. Tells whether the walk began there. */
-static bool scan_begins(struct access_rig *rig, uint64_t user, char cursor[32], const char *fields)
+static bool scan_begins(struct access_rig *rig, uint64_t user, char cursor[32])
 {
     ProtobufCBinaryData next;
 
-    EXPECT(rig, user, OK, SCAN_STEP, cursor, fields);
+    EXPECT(rig, user, OK, SCAN_STEP, cursor);
     assert_int_equal(rig->reply->script->n_values, 4);
     next = rig->reply->script->values[1]->text;
     snprintf(cursor, 32, "%.*s", (int)next.len, (const char *)next.data);
@@ -56,8 +56,8 @@ static void a_cursor_leads_on_in_a_later_run(void **state)
     fill(rig, 35);
     do {
         memcpy(foreign, cursor, sizeof foreign);
-        assert_true(scan_begins(rig, other, foreign, ""));
-        assert_int_equal(scan_begins(rig, ADMIN, cursor, ""), n == 0);
+        assert_true(scan_begins(rig, other, foreign));
+        assert_int_equal(scan_begins(rig, ADMIN, cursor), n == 0);
         n += rig->reply->script->values[2]->integer;
         machine_rig_reload(&rig->rig);
     } while (strcmp(cursor, "0") != 0);
@@ -76,35 +76,13 @@ static void an_open_cursor_outlasts_the_continued_ones(void **state)
     char paused[32] = "0", cursor[32] = "0";
 
     fill(rig, 11000);
-    assert_true(scan_begins(rig, ADMIN, paused, ""));
+    assert_true(scan_begins(rig, ADMIN, paused));
     do {
-        (void)scan_begins(rig, ADMIN, cursor, "");
+        (void)scan_begins(rig, ADMIN, cursor);
     } while (strcmp(cursor, "0") != 0);
     assert_int_equal(kv_scripts_count(rig->rig.machine->scripts, KV_SCRIPTS_CURSOR),
                      KV_LUA_CURSORS_MAX);
-    assert_false(scan_begins(rig, ADMIN, paused, ""));
-}
-
-/* The cursor 2^46 + 2^35 has the number 2^62 + 2^35. */
-static void a_command_carries_the_place_of_a_nodes_cursor(void **state)
-{
-#define NUMBER "cursors: '\\000\\000\\000\\000\\010\\000\\000\\100"
-    static const struct {
-        const char *fields;
-        bool begins;
-    } cases[] = {{NUMBER "\\000\\000\\000\\000\\000\\377k2'", false},
-                 {NUMBER "\\000\\000\\000\\000\\000\\000'", true},
-                 {NUMBER "'", true},
-                 {"cursors: 'k2'", true},
-                 {"", true}};
-    struct access_rig *rig = *state;
-
-    fill(rig, 35);
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        char cursor[32] = "70403103916032";
-
-        assert_int_equal(scan_begins(rig, ADMIN, cursor, cases[i].fields), cases[i].begins);
-    }
+    assert_false(scan_begins(rig, ADMIN, paused));
 }
 
 int main(void)
@@ -113,8 +91,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_cursor_leads_on_in_a_later_run, open_rig, close_rig),
         cmocka_unit_test_setup_teardown(
             an_open_cursor_outlasts_the_continued_ones, open_rig, close_rig),
-        cmocka_unit_test_setup_teardown(
-            a_command_carries_the_place_of_a_nodes_cursor, open_rig, close_rig),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
