@@ -4,6 +4,7 @@
  * succeed and change no right. Their read of the roles checks that the caller may change roles.
  * Clients see that role after they have added it, and while a user has it. */
 #include "proto/bytes.h"
+#include "proto/etcd/permission.h"
 #include "server/api/etcd/services/auth.h"
 
 #include <stdlib.h>
@@ -123,29 +124,11 @@ permission_of(struct kv_net_call *call, const Kv__Grant *grant, Etcd__Permission
            find_prefix_end(call, range->start, &ret_permission->range_end);
 }
 
-/* Spells the range as kvctl does, so that it shows and revokes a prefix as a prefix. False has
- * ended the call. */
-static bool
-range_of(struct kv_net_call *call, const Etcd__Permission *permission, Kv__KeyRange *ret_range)
+static struct kv_etcd_permission plain(const Etcd__Permission *permission)
 {
-    ProtobufCBinaryData prefix_end;
-
-    *ret_range = kv_etcd_key_range(permission->key, permission->range_end);
-    if (ret_range->special == KV__KEY_RANGE__SPECIAL__FROM_KEY) {
-        if (compare_keys(permission->key, zero) == 0) {
-            ret_range->special = KV__KEY_RANGE__SPECIAL__ALL;
-            ret_range->start.len = 0;
-        }
-        return true;
-    }
-    if (!find_prefix_end(call, permission->key, &prefix_end)) {
-        return false;
-    }
-    if (compare_keys(prefix_end, permission->range_end) == 0) {
-        ret_range->special = KV__KEY_RANGE__SPECIAL__PREFIX;
-        ret_range->end.len = 0;
-    }
-    return true;
+    return (struct kv_etcd_permission){(unsigned)permission->permtype,
+                                       kv_slice_of_proto(permission->key),
+                                       kv_slice_of_proto(permission->range_end)};
 }
 
 /* --- RoleAdd, RoleDelete --- */
@@ -435,20 +418,17 @@ static void submit_change(struct kv_net_call *call, const Kv__Role *role, bool g
     const Etcd__Permission *permission = &subject_of(call)->permission;
     Kv__RoleSet set = KV__ROLE_SET__INIT;
     Kv__GrantChange change = KV__GRANT_CHANGE__INIT;
-    Kv__Grant grant = KV__GRANT__INIT;
-    Kv__Grant *granted[] = {&grant};
     Kv__KeyRange range;
+    Kv__Grant grant = kv_etcd_permission_grant(plain(permission), &range);
+    Kv__Grant *granted[] = {&grant};
 
-    if (!revoke_range(call, role, &change) || !range_of(call, permission, &range)) {
+    if (!revoke_range(call, role, &change)) {
         return;
     }
     if (!grants && change.n_revoke == 0) {
         kv_etcd_fail(call, KV_ETCD_PERMISSION_NOT_GRANTED);
         return;
     }
-    grant.range = &range;
-    grant.read = permission->permtype != ETCD__PERMISSION__TYPE__WRITE;
-    grant.write = permission->permtype != ETCD__PERMISSION__TYPE__READ;
     change.grant = granted;
     change.n_grant = grants;
     set.name = role->name;
@@ -479,18 +459,6 @@ continue_change(struct kv_net_call *call, uint64_t tag, const Kv__Reply *reply, 
     }
 }
 
-static bool is_valid(const Etcd__Permission *permission)
-{
-    const bool is_open = compare_keys(permission->range_end, zero) == 0;
-
-    if ((unsigned)permission->permtype > ETCD__PERMISSION__TYPE__READWRITE) {
-        return false;
-    }
-    return permission->range_end.len == 0
-               ? permission->key.len > 0
-               : is_open || compare_keys(permission->key, permission->range_end) < 0;
-}
-
 void kv_etcd_role_grant_permission_message(struct kv_net_call *call,
                                            const ProtobufCMessage *message)
 {
@@ -499,7 +467,7 @@ void kv_etcd_role_grant_permission_message(struct kv_net_call *call,
 
     if (!request->perm) {
         kv_etcd_fail(call, KV_ETCD_PERMISSION_NOT_GIVEN);
-    } else if (!is_valid(request->perm)) {
+    } else if (!kv_etcd_permission_is_valid(plain(request->perm))) {
         kv_etcd_fail(call, KV_ETCD_INVALID_AUTH_MANAGEMENT);
     } else {
         subject_of(call)->permission.permtype = request->perm->permtype;
