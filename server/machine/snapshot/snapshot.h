@@ -15,6 +15,7 @@
 
 struct kv_machine;
 struct kv_machine_view;
+struct kv_record;
 
 /* Core thread, between two entries. Costs a copy of the history's marks (at most some MiB) and of
  * the sessions with the answers that they keep, nothing that grows with the keys. While it is open,
@@ -24,6 +25,12 @@ int kv_machine_view_open(struct kv_machine *machine,
 /* The same without history, sessions and waiters: its snapshot has no deleted or replaced value. */
 int kv_machine_view_open_live(struct kv_machine *machine,
                               struct kv_machine_view **ret_view) KV_MUST_CHECK;
+/* Returns the next key in ascending order, valid until the next call; NULL after the last. The key
+ * is no collection, and no newer than the machine. */
+typedef const struct kv_record *(*kv_machine_next_key_fn)(void *arg);
+/* Makes an unread view of a machine without keys and history take its keys from the function. So a
+ * snapshot can have keys that were never in memory together. */
+void kv_machine_view_give_keys(struct kv_machine_view *view, kv_machine_next_key_fn fn, void *arg);
 /* Core thread, when nobody reads it any more. Takes NULL. */
 void kv_machine_view_close(struct kv_machine *machine, struct kv_machine_view *view);
 /* Any one thread while the view is open. Appends whole items, one at least, until the next would

@@ -124,6 +124,14 @@ int kv_machine_view_open_live(struct kv_machine *machine, struct kv_machine_view
     return open_view(machine, false, ret_view);
 }
 
+void kv_machine_view_give_keys(struct kv_machine_view *view, kv_machine_next_key_fn fn, void *arg)
+{
+    KV_ASSERT(view->totals.keys == 0 && view->base_revision == view->revision);
+    view->given.next = fn;
+    view->given.arg = arg;
+    view->given.record = fn(arg);
+}
+
 void kv_machine_view_close(struct kv_machine *machine, struct kv_machine_view *view)
 {
     if (!view) {
@@ -470,6 +478,14 @@ static bool next_item(struct kv_machine_view *view, struct item *item)
     return false;
 }
 
+static void advance_given(struct kv_machine_view *view)
+{
+    view->totals.keys++;
+    view->totals.data_bytes += kv_record_data_bytes(view->given.record);
+    view->totals.state_hash += kv_record_hash(view->given.record);
+    view->given.record = view->given.next(view->given.arg);
+}
+
 /* Behind the item that was written. */
 static void advance(struct kv_machine_view *view, const struct item *item)
 {
@@ -504,6 +520,10 @@ static void advance(struct kv_machine_view *view, const struct item *item)
         return;
     case STEP_BASE:
         view->totals.base++;
+        if (view->given.record) {
+            advance_given(view);
+            return;
+        }
         if (item->type & KV_ITEM_IS_LARGE) {
             view->ids[view->n_ids++] = kv_get_u64(item->value.data);
         }

@@ -96,6 +96,12 @@ struct kv_machine_view {
     struct kv_buf access; /* whole items, also that of the shard */
     struct kv_buf moves;  /* the value of that item */
     struct kv_scripts *scripts;
+    /* Of kv_machine_view_give_keys(). */
+    struct {
+        const struct kv_record *(*next)(void *arg); /* NULL: the keys are the machine's */
+        void *arg;
+        const struct kv_record *record; /* NULL: there is no more */
+    } given;
     /* Where the reader is; the reader's alone. */
     enum step step;
     struct kv_copies copies; /* for one item */

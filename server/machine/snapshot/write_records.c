@@ -54,7 +54,7 @@ static const struct kv_record *base_version(struct kv_machine_view *view, struct
 bool kv_view_base_item(struct kv_machine_view *view, struct item *item)
 {
     struct kv_record *newest;
-    const struct kv_record *record = NULL;
+    const struct kv_record *record = view->given.record;
     bool is_new;
 
     while ((newest = kv_tree_cursor_get(&view->cursor))) {
