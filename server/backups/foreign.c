@@ -28,10 +28,7 @@ static const struct {
     {0, "age-encryption.org/", "encrypted with age: decrypt it first, with `age -d`"},
     {0, "-----BEGIN PGP MESSAGE", "encrypted with OpenPGP: decrypt it first, with `gpg -d`"},
     /* The first meta page of bbolt, after its header. */
-    {16,
-     "\xed\xda\x0c\xed",
-     "a snapshot of etcd: restore it with `etcdutl snapshot restore`, start etcd on it, and copy "
-     "its keys with `kvctl import --from-etcd HOST:PORT`"},
+    {16, "\xed\xda\x0c\xed", "a snapshot of etcd: `kvd restore` makes a cluster of it"},
     {0, "REDIS0", RDB},
     {0, "VALKEY0", RDB},
     {0, "{\"version\":", "an export: start a cluster, and run `kvctl import --lines FILE`"},

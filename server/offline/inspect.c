@@ -5,6 +5,7 @@
 #include "raft/offline/inspect.h"
 #include "server/backups/set.h"
 #include "server/offline/backup.h"
+#include "server/offline/etcd/source.h"
 #include "server/offline/state.h"
 
 #include <errno.h>
@@ -25,7 +26,8 @@ static const char usage[] =
     "votes,\n"
     "ranges of indexes, configurations, counts, and the first damage with its offset.\n"
     "PATH is a data directory, or one segment (wal/...) or snapshot (snap/...) of it.\n"
-    "PATH and FILE may also be a backup set (shards-TIME).\n\n"
+    "PATH and FILE may also be a backup set (shards-TIME).\n"
+    "With `snapshot`, they may be a snapshot of etcd, or the data directory of a stopped etcd.\n\n"
     "--load also makes the state that the snapshot holds, as a start does. This needs as much "
     "memory "
     "as a node.\n\n"
@@ -181,11 +183,25 @@ static int inspect_set(const char *folder, bool loads, struct kv_error *ret_erro
     return status;
 }
 
+/* Checks all that a restore checks. */
+static int inspect_etcd(struct kv_etcd_source *source, struct kv_error *ret_error)
+{
+    int status = kv_etcd_source_read(source, ret_error);
+
+    if (status == 0) {
+        kv_etcd_source_describe(source, stdout);
+        status = kv_etcd_source_check(source, ret_error);
+    }
+    kv_etcd_source_deinit(source);
+    return status;
+}
+
 int kv_inspect_main(int argc, char *const *argv)
 {
     const bool loads = argc == 3 && strcmp(argv[0], "snapshot") == 0 &&
                        (strcmp(argv[1], "--load") == 0 || strcmp(argv[2], "--load") == 0);
     struct kv_error error = {0};
+    struct kv_etcd_source etcd;
     const char *path;
     bool is_wal;
     int status;
@@ -200,9 +216,10 @@ int kv_inspect_main(int argc, char *const *argv)
         return EXIT_UNUSABLE;
     }
     path = loads && strcmp(argv[1], "--load") == 0 ? argv[2] : argv[1];
-    status = is_wal                      ? inspect_path(true, path, &error)
-             : kv_backup_set_is_at(path) ? inspect_set(path, loads, &error)
-                                         : inspect_snapshot(path, loads, &error);
+    status = is_wal                             ? inspect_path(true, path, &error)
+             : kv_etcd_source_find(path, &etcd) ? inspect_etcd(&etcd, &error)
+             : kv_backup_set_is_at(path)        ? inspect_set(path, loads, &error)
+                                                : inspect_snapshot(path, loads, &error);
     if (status != 0) {
         fflush(stdout);
         fprintf(stderr, "kvd inspect: %s\n", error.message);

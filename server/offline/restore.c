@@ -7,6 +7,7 @@
 #include "server/config/config_open_to.h"
 #include "server/machine/commands/shards/slots.h"
 #include "server/offline/backup.h"
+#include "server/offline/etcd/source.h"
 #include "server/offline/past.h"
 
 #include <errno.h>
@@ -15,6 +16,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -25,6 +27,7 @@ static const char usage[] =
     "Makes a new cluster of one node from a backup (`kvctl snapshot save`). DIR must be empty, or "
     "not exist.\n"
     "FILE is copied and stays as it is.\n"
+    "FILE may also be a snapshot of etcd 3.4 to 3.7, or the data directory of a stopped etcd.\n"
     "FOLDER is one that `kvctl snapshot follow` or `save` has filled; `kvctl snapshot list` shows "
     "what it can\nrestore. TIME is like 2026-12-24T17:15:00Z or 2026-12-24T18:15:00.250+01:00; "
     "without a zone it is UTC.\n"
@@ -32,9 +35,8 @@ static const char usage[] =
     "--cluster-id takes only the backups of that cluster. Without it, kvd refuses a FOLDER whose "
     "newest backup\nhas under a hundredth of the keys of an unrelated cluster.\n\n"
     "Exit codes: 0 done; 1 usage; 2 it cannot be read or written, DIR has files, or FOLDER lacks "
-    "that moment\nor is refused; 3 DIR is in use; 4 the backup needs a newer kvd; 5 it is damaged, "
-    "or of another "
-    "format.\n";
+    "that moment,\nor the source is refused; 3 DIR or etcd's data is in use; 4 the backup needs a "
+    "newer kvd;\n5 it is damaged, or of another format.\n";
 
 /* ---------------------------------------------------------------- owner */
 
@@ -91,11 +93,12 @@ void kv_restore_tell_repair(uint32_t shard)
     }
 }
 
-/* next gives the state, as kv_restore.next. */
+/* next gives the state, as kv_restore.next. tell is called after a success. */
 static int restore_into(const char *directory,
                         const struct kv_restore_origin *origin,
                         int (*next)(void *arg, struct kv_buf *raw, struct kv_error *ret_error),
                         void *arg,
+                        void (*tell)(const struct kv_restore *restore, const char *directory),
                         struct kv_error *ret_error)
 {
     struct kv_buf entry = {0};
@@ -123,7 +126,7 @@ static int restore_into(const char *directory,
         status = kv_restore_hand_over(directory, ret_error);
     }
     if (status == 0) {
-        kv_restore_tell(&restore, directory);
+        tell(&restore, directory);
     }
     kv_disk_posix_close(posix);
     kv_buf_deinit(&entry);
@@ -146,7 +149,8 @@ static int restore_file(const char *path, const char *directory, struct kv_error
 
     status = status ? status : kv_backup_read_origin(backup, &origin, ret_error);
     if (status == 0) {
-        status = restore_into(directory, &origin, kv_backup_next, backup, ret_error);
+        status =
+            restore_into(directory, &origin, kv_backup_next, backup, kv_restore_tell, ret_error);
     }
     if (status == 0) {
         kv_restore_tell_repair(kv_shard_table_to_repair(kv_backup_shard_table(backup)));
@@ -174,7 +178,8 @@ static int restore_moment(const char *path,
     }
     kv_state_print_shard(machine, "The backup is of ", stdout);
     status = kv_machine_view_open(machine, &view.view) == 0
-                 ? restore_into(directory, &origin, kv_state_view_next, &view, ret_error)
+                 ? restore_into(
+                       directory, &origin, kv_state_view_next, &view, kv_restore_tell, ret_error)
                  : kv_error_set(ret_error, KV_NO_MEMORY, "no memory");
     if (status == 0) {
         kv_restore_tell_repair(kv_shard_table_to_repair(kv_machine_shard_table(machine)));
@@ -186,13 +191,6 @@ static int restore_moment(const char *path,
     return status;
 }
 
-static const char *advice_for(int status)
-{
-    return status == KV_CORRUPT       ? ". Nothing was restored: use another backup"
-           : status == KV_UNSUPPORTED ? ". Nothing was restored: use the kvd that made the backup"
-                                      : "";
-}
-
 struct arguments {
     const char *path;
     const char *directory;
@@ -200,6 +198,64 @@ struct arguments {
     const char *cluster_id; /* NULL: none */
     uint32_t shard;         /* 0: none */
 };
+
+static void tell_after_etcd(const struct kv_restore *restore, const char *directory)
+{
+    const struct kv_etcd_state *state = restore->arg;
+
+    printf("cluster %" PRIu64 " begins with node %" PRIu64 " alone. Start it with\n"
+           "    kvd --node-id %" PRIu64 " --data-dir %s\n"
+           "The revision is raised, so clients that remember one of etcd read their keys again.\n"
+           "FLUSHDB of any Redis client deletes these keys until `kvctl protect PREFIX`.\n",
+           restore->cluster_id,
+           restore->node_id,
+           restore->node_id,
+           directory);
+    if (state->has_auth || state->n_users > 0) {
+        printf("Users are %s, and have no passwords. Set each one on this host, while kvd runs:\n"
+               "    kvctl --local %s user passwd %s\n",
+               state->has_auth ? "on" : "off",
+               directory,
+               state->has_auth ? "root" : "NAME");
+    }
+}
+
+/* Checks the whole source before it makes the directory. The source has no date, and the new
+ * cluster has a lineage of its own. Returns the exit code. */
+static int restore_etcd(struct kv_etcd_source *source, const struct arguments *arguments)
+{
+    struct kv_etcd_state *state = &source->state;
+    struct kv_restore_origin origin = {};
+    struct kv_error error = {};
+    int status = 0;
+
+    if (arguments->to || arguments->shard != 0 || arguments->cluster_id) {
+        status = kv_error_set(
+            &error, KV_INVALID, "--to, --shard and --cluster-id do not apply to etcd's data");
+    } else if (getrandom(&origin.cluster_id, sizeof origin.cluster_id, 0) < 0) {
+        status = kv_error_set(&error, KV_INTERNAL, "no random numbers");
+    }
+    status = status ? status : kv_etcd_source_read(source, &error);
+    status = status ? status : kv_etcd_source_check(source, &error);
+    if (status == 0) {
+        kv_etcd_source_describe(source, stdout);
+        origin.revision = state->revision;
+        status = restore_into(
+            arguments->directory, &origin, kv_etcd_state_next, state, tell_after_etcd, &error);
+    }
+    if (status != 0) {
+        (void)fprintf(stderr, "kvd restore: %s. Nothing was restored\n", error.message);
+    }
+    kv_etcd_source_deinit(source);
+    return kv_offline_exit_code(status);
+}
+
+static const char *advice_for(int status)
+{
+    return status == KV_CORRUPT       ? ". Nothing was restored: use another backup"
+           : status == KV_UNSUPPORTED ? ". Nothing was restored: use the kvd that made the backup"
+                                      : "";
+}
 
 /* False: wrong usage. */
 static bool parse(int argc, char *const *argv, struct arguments *ret_arguments)
@@ -281,6 +337,7 @@ static int resolve(const struct arguments *arguments,
 int kv_restore_main(int argc, char *const *argv)
 {
     struct kv_restore_choice choice = {0};
+    struct kv_etcd_source etcd;
     struct arguments arguments;
     struct kv_moment moment = {0};
     struct kv_error error = {0};
@@ -295,6 +352,9 @@ int kv_restore_main(int argc, char *const *argv)
     if (!parse(argc, argv, &arguments) || (arguments.to && !is_folder(arguments.path))) {
         fputs(usage, stderr);
         return kv_offline_exit_code(KV_INVALID);
+    }
+    if (kv_etcd_source_find(arguments.path, &etcd)) {
+        return restore_etcd(&etcd, &arguments);
     }
     has_choice = is_folder(arguments.path) && !kv_backup_set_is_at(arguments.path);
     if (arguments.cluster_id && !has_choice) {

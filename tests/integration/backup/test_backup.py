@@ -181,11 +181,10 @@ def test_a_bad_backup_is_refused(backup, tmp_path, what):
         (gzip.compress(b"kvdsnap1"), "gzip -d"),
         (b"\x28\xb5\x2f\xfd", "zstd -d"),
         (bytes(257) + b"ustar", "tar -xf"),
-        (bytes(8) + b"\4" + bytes(7) + (0xED0CDAED).to_bytes(4, "little"), "--from-etcd"),
         (b"REDIS0011", "--from-rdb"),
         (b'{"version":1,"revision":5}\n', "import --lines"),
     ],
-    ids=["gzip", "zstd", "tar", "etcd", "redis", "export"],
+    ids=["gzip", "zstd", "tar", "redis", "export"],
 )
 def test_another_format_is_named(tmp_path, data, way):
     path = tmp_path / "backup"

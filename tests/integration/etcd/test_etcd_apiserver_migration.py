@@ -2,7 +2,11 @@
 
 import contextlib
 
+import pytest
+
 from control_plane import PATIENCE_S, ControlPlane, Namespace
+from etcd_releases import RELEASES
+from etcd_restore import all_keys, restored, save
 from etcdapi import Etcd, etcd_server
 from importer import Importer
 from kvcluster import HOST, Cluster, wait_until
@@ -44,5 +48,24 @@ def test_a_deployment_gets_its_pods_after_the_cutover(tmp_path):
             advice, = move(*source)[1].splitlines()
             assert "kvctl protect" in advice
         with plane.api_server(store.endpoints()):
+            deploy(space, "after")
+            assert pods_of(space, "before") == before
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_a_deployment_gets_its_pods_after_the_restore_of_a_snapshot(tmp_path, release):
+    plane = ControlPlane(tmp_path)
+    with contextlib.ExitStack() as staying:
+        with etcd_server(tmp_path, program=RELEASES[release]()) as port, Etcd(port) as old:
+            with plane.api_server(f"{HOST}:{port}"):
+                staying.enter_context(plane.controller_manager())
+                space = Namespace(plane, "shop")
+                before = deploy(space, "before")
+            snapshot, keys = save(port, tmp_path), all_keys(old)
+        assert len(keys) > 100 and any(key.lease for key in keys)
+        node = staying.enter_context(restored(snapshot, tmp_path))
+        with node.connect(Etcd) as new:
+            assert all_keys(new) == keys
+        with plane.api_server(node.endpoint()):
             deploy(space, "after")
             assert pods_of(space, "before") == before

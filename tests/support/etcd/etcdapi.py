@@ -4,6 +4,7 @@ import contextlib
 import os
 import queue
 import shutil
+import signal
 import subprocess
 
 import grpc
@@ -164,16 +165,16 @@ class Etcd:
 
 
 @contextlib.contextmanager
-def etcd_server(folder, *options):
+def etcd_server(folder, *options, program=ETCD, ends_by=signal.SIGKILL):
     """Runs an etcd of one member on loopback, and gives its client port once it answers."""
-    assert shutil.which(ETCD), "etcd is missing: deploy/deps --test installs it"
+    assert shutil.which(program), "etcd is missing: deploy/deps --test installs it"
     port, peer_port = free_ports(2)
     url, peer_url = f"http://{HOST}:{port}", f"http://{HOST}:{peer_port}"
     log = folder / "etcd.log"
     with open(log, "w") as output:
         process = subprocess.Popen(
             [
-                ETCD,
+                program,
                 "--data-dir",
                 folder / "etcd",
                 "--listen-client-urls",
@@ -203,5 +204,5 @@ def etcd_server(folder, *options):
         wait_until(answers, "etcd answers")
         yield port
     finally:
-        process.kill()
+        process.send_signal(ends_by)
         process.wait()
