@@ -25,6 +25,7 @@ with tempfile.TemporaryDirectory() as generated:
     import peer_pb2 as peer
 
     sys.path[:0] = map(str, ROOT.glob("tests/support/*/"))
+    import etcd_files
     import rdb
     from checksums import crc32c
 
@@ -627,11 +628,27 @@ def rdb_seeds():
             "rdb_records": rdb.file(records, rdb.record(b"k", b"\0\1v"))}
 
 
+def etcd_file_seeds():
+    """The first byte of a seed says what the rest is (fuzz_etcd_file.c)."""
+    f = etcd_files
+    keys = [f.put(2, b"a", lease=5), f.put(3, b"b", b"x" * 1100), f.delete(4, b"b"), (f.revision(5), b""),
+            f.put(6, b"c", lease=6), f.put(7, b"a", create=2, version=2)]
+    users = {"auth": [(b"authEnabled", b"\1")], "authUsers": [f.user(b"root", b"root", b"r")],
+             "authRoles": [f.role(b"r", (2, b"a", b"b"), (0, b"", b"\0")), f.role(b"root")]}
+    meta = [(b"finishedCompactRev", f.revision(2))]
+    grant = f.entry(11, (100, f.message((1, 9))), (8, f.message((1, 60), (2, 5))))
+    return {"keys": b"\0" + f.database(b"3.5.0", key=keys, lease=[f.lease(5, 60)], meta=meta),
+            "users": b"\0" + f.database(alarm=[(f.message((1, 1), (2, 2)), b"")], **users),
+            "segment": b"\1" + f.segment((5, f.message((1, 3))), grant, f.entry(12, (4, b"put"))),
+            "entry": b"\2" + grant[1]}
+
+
 def main():
     folder = pathlib.Path(sys.argv[1]) if len(sys.argv) > 1 else ROOT / "tests" / "fuzz" / "corpus"
     for target, seeds in (("client", client_seeds()), ("entry", entry_seeds()), ("peer", peer_seeds()),
                           ("config", config_seeds()), ("http", http_seeds()),
-                          ("etcd_call", etcd_call_seeds()), ("http2", http2_seeds()), ("redis", rdb_seeds())):
+                          ("etcd_call", etcd_call_seeds()), ("http2", http2_seeds()), ("redis", rdb_seeds()),
+                          ("etcd_file", etcd_file_seeds())):
         (folder / target).mkdir(parents=True, exist_ok=True)
         for name, content in seeds.items():
             (folder / target / name).write_bytes(content)
