@@ -1,4 +1,4 @@
-"""The commands of docs/guide/migration.md for the way back, with the addresses of the test."""
+"""The commands of docs/guide/migration.md and of the way back, with the test's addresses."""
 
 import contextlib
 import os
@@ -20,8 +20,8 @@ PAGE = ROOT / "docs" / "guide" / "migration.md"
 pytestmark = pytest.mark.cluster(nodes=1, fresh=True, options=[WITH_REDIS])
 
 
-def blocks_of(heading, addresses):
-    section = PAGE.read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
+def blocks_of(heading, addresses, page=PAGE):
+    section = page.read_text().split(f"# {heading}\n")[1].split("\n## ")[0]
     for placeholder, address in addresses.items():
         section = section.replace(placeholder, address)
     return [block.strip() for block in BLOCK.findall(section)]
@@ -67,11 +67,21 @@ def test_back_to_redis(node, tmp_path):
     assert file.read_bytes().startswith(b"REDIS0012")
 
 
+def test_from_a_snapshot_of_etcd(node, tmp_path):
+    with etcd_server(tmp_path) as port, Etcd(port) as etcd:
+        etcd.Put(key=b"key", value=b"value")
+        [commands] = blocks_of("From a snapshot of etcd", {"OLD:2379": f"{HOST}:{port}"})
+        shell = Shell(node, tmp_path)
+        assert "kvd --node-id 1 --data-dir data" in shell.run(commands).stdout
+    assert "1 keys of 8 bytes" in shell.run("kvd inspect snapshot data/snap/* --load").stdout
+
+
 def test_back_to_etcd(node, tmp_path):
     shell = Shell(node, tmp_path)
     with etcd_server(tmp_path) as port, Etcd(port) as etcd, node.connect(Etcd) as kvd:
         check, mirror, compare = blocks_of(
-            "Back to etcd", {"KVD:4700": node.endpoint(), "ETCD:2379": f"{HOST}:{port}"})
+            "Back to etcd", {"KVD:4700": node.endpoint(), "ETCD:2379": f"{HOST}:{port}"},
+            ROOT / "docs" / "operations" / "back-to-etcd.md")
         lease = kvd.LeaseGrant(TTL=600).ID
         kvd.Put(key=b"lock", value=b"mine", lease=lease)
         kvd.Put(key=b"app/\xff", value=b"\0\xff")
