@@ -62,7 +62,7 @@ def test_a_deployment_gets_its_pods_after_the_restore_of_a_snapshot(tmp_path, re
                 space = Namespace(plane, "shop")
                 before = deploy(space, "before")
             snapshot, keys = save(port, tmp_path), all_keys(old)
-        assert len(keys) > 100 and any(key.lease for key in keys)
+        assert sum(key.key.startswith(b"/registry/pods/shop/") for key in keys) == 2
         node = staying.enter_context(restored(snapshot, tmp_path))
         with node.connect(Etcd) as new:
             assert all_keys(new) == keys
