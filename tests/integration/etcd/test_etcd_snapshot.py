@@ -1,5 +1,6 @@
 """`kvd restore` and `kvd inspect` read the snapshots and data directories of real etcds."""
 
+import contextlib
 import random
 import re
 import shutil
@@ -12,7 +13,7 @@ from etcd_releases import RELEASES
 from etcd_restore import all_keys, kvd, refusal, restored, save
 from etcdapi import Etcd, etcd_server, prefix_end
 from etcdctl import ETCDCTL, Etcdctl
-from kvcluster import KVCTL, MIB, PATIENCE_S, wait_until
+from kvcluster import KVCTL, MIB, PATIENCE_S, kv, wait_until
 
 FAST = "--heartbeat-interval=10", "--election-timeout=100", "--bcrypt-cost=4"
 
@@ -106,6 +107,9 @@ def test_users_get_their_passwords_by_the_named_command(etcd, tmp_path):
         for user in name, "app":
             subprocess.run([KVCTL, *command, user, "--new-password-file", tmp_path / "password"],
                            check=True, timeout=PATIENCE_S)
+        with contextlib.closing(node.admin()) as admin:
+            assert all(user.by_certificate
+                       for user in admin.call(user_list=kv.UserList()).user_list.users)
         root = Etcdctl([node.ports["client"]], "--user=root:new")
         assert [root(question) for question in questions] == answers
         assert root("user list") == "app\nroot\n"
