@@ -32,7 +32,9 @@ bool kv_etcd_source_find(const char *path, struct kv_etcd_source *ret_source)
         if (ret_source->fd < 0) {
             continue;
         }
-        if (kv_bolt_is_file(ret_source->fd) && !is_backup(ret_source->fd)) {
+        /* Only etcd has a file snap/db, so it counts also if it is damaged. */
+        if (strstr(endings[i], "/snap/") ||
+            (kv_bolt_is_file(ret_source->fd) && !is_backup(ret_source->fd))) {
             return true;
         }
         (void)close(ret_source->fd);

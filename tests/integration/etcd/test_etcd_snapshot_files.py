@@ -144,6 +144,12 @@ def test_a_bad_file_is_refused_with_the_cause(tmp_path, case):
     kvd("inspect", "snapshot", path, code=code)
 
 
+def test_an_empty_db_of_a_member_is_named(tmp_path):
+    (tmp_path / "member" / "snap").mkdir(parents=True)
+    (tmp_path / "member" / "snap" / "db").touch()
+    assert "member/snap/db: it is cut off" in refusal(tmp_path, tmp_path, 5)
+
+
 def test_other_commands_name_the_restore(tmp_path):
     path = written(tmp_path, SOUND)
     assert "a snapshot of etcd: `kvd restore`" in kvd("export", path, code=5).stderr
