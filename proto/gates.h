@@ -43,6 +43,8 @@ enum kv_since {
     KV_SINCE_BACKUP_REPORTS = 13,
     /* Scripts and the Redis port share their cursors, and a walk outruns a writer. */
     KV_SINCE_ONE_CURSOR = 13,
+    /* The configuration in the log has the names of members. */
+    KV_SINCE_MEMBER_NAMES = 13,
     /* Of a peer, not of the machine: it answers an Activity, and reads ForwardReply.times. */
     KV_SINCE_ACTIVITY = 13,
     /* Of a peer: it takes notes, for CLIENT TRACKING and WAIT. */

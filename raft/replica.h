@@ -62,6 +62,8 @@ struct kv_replica_ops {
     int (*check_change)(void *arg, uint64_t machine_version, struct kv_error *ret_error);
     /* By themselves no more members become voters. NULL: KV_VOTERS_DEFAULT. */
     size_t (*voters_max)(void *arg);
+    /* Whether the log may have the names of members. NULL: it never may. */
+    bool (*has_names)(void *arg);
     /* Whether clients wait for what this node applies, as watches do. NULL: none ever does. */
     bool (*awaits_commits)(void *arg);
     /* Whether the applied state allows leader leases. NULL: it never does. */
@@ -90,6 +92,7 @@ struct kv_replica_options {
     const struct kv_replica_member *members;
     size_t n_members;
     const char *peer_address; /* where others reach this node; NULL: where they do already */
+    const char *name; /* of this node, as kv_member_is_name() accepts it; borrowed. NULL: none */
     /* This node was added to the cluster of this id, as node_id, and its directory may be empty.
      * members are some of that cluster then, or none: who is dialed first. 0: members are the first
      * ones. */
@@ -154,6 +157,9 @@ int kv_replica_transfer(struct kv_replica *replica, uint64_t to_id) KV_MUST_CHEC
 /* The members of the newest configuration in the log; none before there is a log. Borrowed until
  * the next call of anything else here. */
 const struct kv_members *kv_replica_members(const struct kv_replica *replica);
+/* Returns the name that a connected member says, or else the one in the log; "": none. Borrowed
+ * likewise. */
+const char *kv_replica_member_name(struct kv_replica *replica, uint64_t member_id);
 /* The voters as of the applied index; how many. */
 size_t kv_replica_applied_voters(const struct kv_replica *replica, uint64_t ids[KV_MEMBERS_MAX]);
 /* Leader: the next step towards a wish, which is to be repeated after a while until it is

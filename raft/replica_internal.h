@@ -45,6 +45,7 @@ struct kv_peer {
     char address[KV_PEER_ADDRESS_BYTES];        /* where it is dialed */
     char logged_address[KV_PEER_ADDRESS_BYTES]; /* of the newest configuration; "": not in it */
     char said_address[KV_PEER_ADDRESS_BYTES];   /* as its hello said; "": nothing */
+    char said_name[KV_NAME_BYTES_MAX + 1];      /* likewise */
     bool is_moved;                              /* to be dialed at another address */
     bool has_come;                              /* it was connected */
     uint64_t since_ms; /* it is dialed at this address, or is connected there */

@@ -177,6 +177,26 @@ const struct kv_members *kv_replica_members(const struct kv_replica *r)
     return &r->members.newest;
 }
 
+/* Returns NULL if this node, or the peer's last hello, has no name. */
+static const char *said_name(struct kv_replica *r, uint64_t id)
+{
+    const struct kv_peer *peer = kv_replica_peer(r, id);
+
+    if (id == r->options.node_id) {
+        return r->options.name;
+    }
+    return peer && peer->said_name[0] ? peer->said_name : NULL;
+}
+
+const char *kv_replica_member_name(struct kv_replica *r, uint64_t id)
+{
+    const struct kv_raft_member *member = kv_members_find(&r->members.newest, id);
+    const char *logged = member ? member->name : "";
+    const char *said = said_name(r, id);
+
+    return said && (!logged[0] || kv_replica_is_connected(r, id)) ? said : logged;
+}
+
 size_t kv_replica_applied_voters(const struct kv_replica *r, uint64_t ids[KV_MEMBERS_MAX])
 {
     return kv_members_list_voters(&r->members.committed, ids);
@@ -214,6 +234,7 @@ void kv_replica_tell_identity(void *arg, struct kv_net_identity *ret_ours)
     address = r->options.peer_address ? r->options.peer_address : self ? self->address : address;
     copy_address(ret_ours->peer_address, address ? address : "");
     ret_ours->is_address_given = r->options.peer_address != NULL;
+    snprintf(ret_ours->name, sizeof ret_ours->name, "%s", r->options.name ? r->options.name : "");
     ret_ours->leader_id = kv_replica_is_leader(r) ? r->options.node_id : r->last_leader;
     copy_address(ret_ours->leader_address,
                  leader                    ? leader->address
@@ -275,6 +296,10 @@ enum kv_net_verdict kv_replica_judge_peer(struct kv_replica *r,
     if (!peer) {
         return kv_replica_judge_stranger(r, id, theirs->peer_address, ret_reason);
     }
+    snprintf(peer->said_name,
+             sizeof peer->said_name,
+             "%s",
+             kv_member_is_name(theirs->name) ? theirs->name : "");
     if (theirs->is_address_given) {
         copy_address(peer->said_address, theirs->peer_address);
         /* It was reached where it answers. */
@@ -421,11 +446,13 @@ static struct kv_members_view look_at_members(struct kv_replica *r,
     const struct kv_replica_ops *ops = r->options.ops;
     struct kv_member_status statuses[KV_MEMBERS_MAX];
     const size_t n = kv_replica_look_at_members(r, statuses);
+    const bool has_names = ops->has_names && ops->has_names(r->options.arg);
 
     KV_ASSERT(n == r->members.newest.n);
     for (size_t i = 0; i < n; i++) {
         sights[i] = sight_of(r, statuses[i].id);
         sights[i].behind_bytes = statuses[i].behind_bytes;
+        sights[i].name = has_names ? said_name(r, statuses[i].id) : NULL;
     }
     return (struct kv_members_view){
         .members = &r->members.newest,

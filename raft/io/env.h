@@ -133,6 +133,7 @@ struct kv_net_identity {
     bool is_address_given;                    /* by its options: the log may have another one */
     uint64_t leader_id;                       /* in answers: whom it follows; 0: nobody */
     char leader_address[KV_PEER_ADDRESS_BYTES];
+    char name[KV_NAME_BYTES_MAX + 1]; /* "": it does not say */
 };
 enum kv_net_verdict {
     KV_NET_ACCEPT,

@@ -2,6 +2,7 @@
 
 #include "common/format.h"
 #include "common/text/spelling.h"
+#include "common/text/text.h"
 
 #include <inttypes.h>
 #include <raft.h>
@@ -13,6 +14,22 @@ _Static_assert(KV_MEMBERS_MAX *(KV_MEMBER_TEXT_BYTES + 10) + 9 < KV_CONFIGURATIO
                "all members fit a configuration");
 
 /* ---------------------------------------------------------------- one member */
+
+static const char name_word[] = " name=";
+
+bool kv_member_is_name(const char *text)
+{
+    const uint8_t *bytes = (const uint8_t *)text;
+    const size_t size = strlen(text);
+
+    for (size_t at = 0, length; at < size; at += length) {
+        length = kv_utf8_length(bytes + at, size - at);
+        if (length == 0 || kv_utf8_control(bytes + at, size - at) != 0) {
+            return false;
+        }
+    }
+    return size > 0 && size <= KV_NAME_BYTES_MAX;
+}
 
 static int parse_word(const char *word, struct kv_raft_member *member, uint64_t *last_id)
 {
@@ -37,13 +54,22 @@ int kv_member_parse(const char *text, struct kv_raft_member *ret_member, uint64_
     char printed[KV_MEMBER_TEXT_BYTES];
     uint64_t last_id = 0;
     size_t size = strcspn(text, " ");
-    char *rest = NULL;
+    char *rest = NULL, *name;
 
     if (size == 0 || size >= sizeof member.address || strlen(text) >= sizeof copy) {
         return KV_CORRUPT;
     }
     memcpy(member.address, text, size);
     memcpy(copy, text, strlen(text) + 1);
+    name = strstr(copy, name_word);
+    if (name) {
+        *name = '\0';
+        name += strlen(name_word);
+        if (strlen(name) >= sizeof member.name) {
+            return KV_CORRUPT;
+        }
+        memcpy(member.name, name, strlen(name));
+    }
     for (char *word = strtok_r(copy + size, " ", &rest); word; word = strtok_r(NULL, " ", &rest)) {
         if (parse_word(word, &member, &last_id) != 0) {
             return KV_CORRUPT;
@@ -78,12 +104,14 @@ void kv_member_print(const struct kv_raft_member *member,
     }
     snprintf(ret_text,
              KV_MEMBER_TEXT_BYTES,
-             "%s%s%s%s%s",
+             "%s%s%s%s%s%s%s",
              member->address,
              replaces,
              member->stays ? " stay" : "",
              nonce,
-             last);
+             last,
+             member->name[0] ? name_word : "",
+             member->name);
 }
 
 /* ---------------------------------------------------------------- all members */
@@ -123,7 +151,7 @@ int kv_members_encode(const struct kv_members *members, struct raft_buffer *ret_
     for (size_t i = 0; i < members->n && rv == 0; i++) {
         const struct kv_raft_member *member = &members->list[i];
 
-        kv_member_print(member, i == 0 ? members->last_id : 0, text);
+        kv_member_print(member, i == 0 && !members->stays_unchanged ? members->last_id : 0, text);
         rv = raft_configuration_add(
             &configuration, member->id, text, member->is_voter ? RAFT_VOTER : RAFT_STANDBY);
     }

@@ -8,6 +8,7 @@
  *   stay        the member never votes
  *   join=HEX    random number of the member's directory, 16 digits; a first member has none
  *   last=ID     the highest id that the cluster ever gave; on the member that stands first
+ *   name=NAME   the member's name, up to the end of the text; since machine version 13
  *
  * A further word needs a new version of the machine, since older nodes refuse the text. */
 #ifndef KV_RAFT_MEMBERS_H
@@ -20,23 +21,28 @@
 struct raft_configuration;
 struct raft_buffer;
 
-enum { KV_MEMBER_TEXT_BYTES = KV_PEER_ADDRESS_BYTES + 120 };
+enum { KV_MEMBER_TEXT_BYTES = KV_PEER_ADDRESS_BYTES + KV_NAME_BYTES_MAX + 128 };
 
 struct kv_raft_member {
     uint64_t id;
     char address[KV_PEER_ADDRESS_BYTES]; /* HOST:PORT */
     bool is_voter;
-    bool stays;        /* never votes */
-    uint64_t replaces; /* 0: no other member */
-    uint64_t nonce;    /* 0: a first member */
+    bool stays;                       /* never votes */
+    uint64_t replaces;                /* 0: no other member */
+    uint64_t nonce;                   /* 0: a first member */
+    char name[KV_NAME_BYTES_MAX + 1]; /* "": none */
 };
 
 struct kv_members {
     struct kv_raft_member list[KV_MEMBERS_MAX];
     size_t n;
-    uint64_t last_id;  /* the highest that was ever given */
-    bool is_unchanged; /* as they were founded: the addresses are those of one node's options */
+    uint64_t last_id;     /* the highest that was ever given */
+    bool is_unchanged;    /* as they were founded: the addresses are those of one node's options */
+    bool stays_unchanged; /* of a change of names alone: it is encoded without last= */
 };
+
+/* Tells whether the text can be a member's name: at most 255 bytes of UTF-8, without controls. */
+bool kv_member_is_name(const char *text);
 
 /* Reads the text of a member; *ret_last_id is 0 without the word. KV_CORRUPT: kvd writes no such
  * text. */
@@ -61,8 +67,8 @@ size_t kv_members_list_voters(const struct kv_members *members, uint64_t ret_ids
 /* A node of this id was a member and is none any more. */
 bool kv_members_has_removed(const struct kv_members *members, uint64_t id);
 
-/* 6: the change adds, removes or promotes one member, or changes addresses or nonces. The others
- * keep their order and roles, and ids are never given again. */
+/* 6: the change adds, removes or promotes one member, or changes addresses, nonces or names. The
+ * others keep their order and roles, and ids are never given again. */
 bool kv_guard_6_is_single(const struct kv_members *from, const struct kv_members *to);
 
 /* 22: a node is heard when the newest or the committed configuration has it, or when its id is
@@ -79,6 +85,7 @@ struct kv_member_sight {
     uint64_t behind_bytes; /* of the log, or of a snapshot; roughly */
     unsigned n_absent;     /* looks in a row at which it had never been connected */
     const char *address;   /* as it says itself; NULL: nothing yet */
+    const char *name;      /* likewise; NULL also while the log cannot have names */
 };
 
 struct kv_members_view {
@@ -121,8 +128,8 @@ enum kv_member_step kv_members_plan(const struct kv_members_view *view,
                                     const struct kv_member_wish *wish,
                                     struct kv_members *ret_next,
                                     struct kv_error *ret_error);
-/* What the leader does by itself: replacements, promotions to an odd number of voters, addresses.
- * ret_error->message says what, for the log. */
+/* What the leader does by itself: replacements, promotions to an odd number of voters, addresses
+ * and names. ret_error->message says what, for the log. */
 enum kv_member_step kv_members_plan_next(const struct kv_members_view *view,
                                          struct kv_members *ret_next,
                                          struct kv_error *ret_error);

@@ -670,6 +670,28 @@ static enum kv_member_step follow_addresses(const struct kv_members_view *view,
     return step;
 }
 
+/* A member keeps its name until it says another one. */
+static enum kv_member_step follow_names(const struct kv_members_view *view,
+                                        struct kv_members *ret_next,
+                                        struct kv_error *ret_error)
+{
+    enum kv_member_step step = KV_STEP_NONE;
+
+    *ret_next = *view->members;
+    ret_next->stays_unchanged = view->members->is_unchanged;
+    for (size_t i = 0; i < ret_next->n; i++) {
+        struct kv_raft_member *member = &ret_next->list[i];
+        const struct kv_member_sight *sight = &view->sights[i];
+
+        if (sight->is_connected && sight->name && strcmp(sight->name, member->name) != 0) {
+            snprintf(member->name, sizeof member->name, "%s", sight->name);
+            (void)!kv_error_set(ret_error, 0, "node %" PRIu64 " has a new name", member->id);
+            step = KV_STEP_CHANGE;
+        }
+    }
+    return step;
+}
+
 enum kv_member_step kv_members_plan_next(const struct kv_members_view *view,
                                          struct kv_members *ret_next,
                                          struct kv_error *ret_error)
@@ -686,6 +708,9 @@ enum kv_member_step kv_members_plan_next(const struct kv_members_view *view,
                 ret_error, 0, "node %" PRIu64 " is removed: it was never connected", member->id);
             return KV_STEP_CHANGE;
         }
+    }
+    if (step == KV_STEP_NONE) {
+        step = follow_names(view, ret_next, ret_error);
     }
     if (step != KV_STEP_NONE) {
         return step;

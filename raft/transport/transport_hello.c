@@ -19,6 +19,7 @@ struct founding {
     bool is_address_given;
     uint64_t leader_id;
     char leader_address[KV_PEER_ADDRESS_BYTES];
+    char name[KV_NAME_BYTES_MAX + 1];
     Kv__Founding message;
     uint64_t members[KV_MEMBERS_MAX];
     uint64_t numbers[KV_MEMBERS_MAX];
@@ -38,6 +39,7 @@ static uint64_t fill_founding(const struct kv_transport *transport, struct found
     ret_founding->is_address_given = ours.is_address_given;
     ret_founding->leader_id = ours.leader_id;
     memcpy(ret_founding->leader_address, ours.leader_address, sizeof ours.leader_address);
+    memcpy(ret_founding->name, ours.name, sizeof ours.name);
     memcpy(ret_founding->members, ours.members, sizeof ours.members);
     memcpy(ret_founding->numbers, ours.numbers, sizeof ours.numbers);
     ret_founding->message.number = ours.number;
@@ -61,13 +63,18 @@ static void copy_address(char to[KV_PEER_ADDRESS_BYTES], const char *from)
     }
 }
 
-static struct kv_net_identity
-read_founding(uint64_t cluster_id, const Kv__Founding *founding, const char *peer_address)
+static struct kv_net_identity read_founding(uint64_t cluster_id,
+                                            const Kv__Founding *founding,
+                                            const char *peer_address,
+                                            const char *name)
 {
     /* Of releases before founding nothing else is known. */
     struct kv_net_identity theirs = {.cluster_id = cluster_id, .has_begun = true};
 
     copy_address(theirs.peer_address, peer_address);
+    if (strlen(name) < sizeof theirs.name) {
+        memcpy(theirs.name, name, strlen(name));
+    }
     if (founding && founding->n_members <= KV_MEMBERS_MAX) {
         theirs.number = founding->number;
         theirs.name_id = founding->name_id;
@@ -117,6 +124,7 @@ int kv_peer_conn_send_hello(struct kv_peer_conn *conn)
     conn->is_founding = hello.cluster_id == 0;
     hello.founding = founding.message.n_members > 0 ? &founding.message : NULL;
     hello.peer_address = founding.peer_address;
+    hello.name = founding.name;
     hello.is_address_given = founding.is_address_given;
     hello.node_id = transport->options.node_id;
     hello.to_node_id = conn->link->id;
@@ -198,7 +206,7 @@ judge_reply(const struct kv_peer_conn *conn, const Kv__PeerHelloReply *reply, ch
         snprintf(text, REASON_BYTES, "%.230s", reply->reason);
         return KV_NET_REFUSE;
     }
-    theirs = read_founding(reply->cluster_id, reply->founding, reply->peer_address);
+    theirs = read_founding(reply->cluster_id, reply->founding, reply->peer_address, reply->name);
     theirs.is_address_given = reply->is_address_given;
     theirs.leader_id = reply->leader_id;
     copy_address(theirs.leader_address, reply->leader_address);
@@ -268,6 +276,7 @@ static int send_reply(struct kv_peer_conn *conn, const Kv__PeerHelloReply *verdi
     reply.cluster_id = fill_founding(conn->transport, &founding);
     reply.founding = founding.message.n_members > 0 ? &founding.message : NULL;
     reply.peer_address = founding.peer_address;
+    reply.name = founding.name;
     reply.is_address_given = founding.is_address_given;
     reply.leader_id = founding.leader_id;
     reply.leader_address = founding.leader_address;
@@ -352,7 +361,7 @@ static enum kv_net_verdict judge_hello(const struct kv_transport *transport,
                                        char text[REASON_BYTES])
 {
     struct kv_net_identity theirs =
-        read_founding(hello->cluster_id, hello->founding, hello->peer_address);
+        read_founding(hello->cluster_id, hello->founding, hello->peer_address, hello->name);
     struct kv_error reason = {0};
     enum kv_net_verdict verdict = KV_NET_REFUSE;
     struct founding ours;

@@ -194,6 +194,7 @@ static int open_replica(struct kv_node *node, struct kv_error *ret_error)
         .peer_removed = kv_node_peer_removed,
         .check_change = kv_node_check_change,
         .voters_max = kv_node_voters_max,
+        .has_names = kv_node_has_names,
         .awaits_commits = kv_subscriptions_await_commits,
         .has_leader_leases = has_leader_leases,
         .time_ms = time_ms,
@@ -230,6 +231,7 @@ static int open_replica(struct kv_node *node, struct kv_error *ret_error)
         .n_members = node->options.n_members,
         .joined_cluster_id = node->options.joined_cluster_id,
         .peer_address = node->options.peer_address,
+        .name = node->options.name,
         .seeds = node->options.seeds,
         .may_rejoin = node->options.may_rejoin,
         .election_timeout_ms = node->options.election_timeout_ms ? node->options.election_timeout_ms

@@ -271,9 +271,10 @@ struct kv_node_options {
     uint64_t node_id;
     const struct kv_node_member *members; /* all initial members, this one too */
     size_t n_members;
-    /* These three as in struct kv_replica_options; the texts are borrowed for the node's life. */
+    /* These four as in struct kv_replica_options; the texts are borrowed for the node's life. */
     uint64_t joined_cluster_id;
     const char *peer_address;
+    const char *name;
     const char *seeds;
     bool may_rejoin;            /* as in kv_replica_options */
     const char *client_address; /* told to others: host:port */

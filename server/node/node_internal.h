@@ -748,6 +748,7 @@ bool kv_node_is_member(const struct kv_node *node, const struct kv_node_peer *pe
 /* struct kv_replica_ops */
 int kv_node_check_change(void *arg, uint64_t machine_version, struct kv_error *ret_error);
 size_t kv_node_voters_max(void *arg);
+bool kv_node_has_names(void *arg);
 /* A command that changes the members. */
 void kv_node_change_members(struct kv_node *node, struct kv_op *op);
 bool kv_node_is_member_change(const struct kv_op *op);

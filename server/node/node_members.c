@@ -2,6 +2,7 @@
  * (raft/replica_members.c); a command waits here until it is as the command wants. */
 #include "common/assert.h"
 #include "common/reached.h"
+#include "proto/gates.h"
 #include "server/node/node_internal.h"
 
 #include <inttypes.h>
@@ -64,6 +65,7 @@ static void fill_member(
     ret_member->node_id = id;
     ret_member->peer_address = (char *)(uintptr_t)address;
     ret_member->client_address = (char *)(uintptr_t)kv_node_client_address(node, id);
+    ret_member->name = (char *)(uintptr_t)kv_replica_member_name(node->replica, id);
     ret_member->role = (char *)(uintptr_t)(is_voter ? "voter" : "standby");
     ret_member->leader = id == node->replica_status.leader_id;
     ret_member->reachable = kv_replica_is_connected(node->replica, id);
@@ -157,6 +159,13 @@ size_t kv_node_voters_max(void *arg)
     const struct kv_node *node = arg;
 
     return (size_t)kv_machine_settings_of(node->machine)->voters;
+}
+
+bool kv_node_has_names(void *arg)
+{
+    const struct kv_node *node = arg;
+
+    return kv_machine_version(node->machine) >= KV_SINCE_MEMBER_NAMES;
 }
 
 static struct kv_member_wish wish_of(const Kv__Request *request)

@@ -78,8 +78,10 @@ static void show(const struct kv_net_call *call, const Kv__Member *member, struc
     const bool has_client_address = member->client_address[0] != '\0';
 
     *shown = (struct shown){.member = ETCD__MEMBER__INIT};
-    /* An empty name means that the member has not started. */
-    if (has_client_address || member->reachable || !is_standby(member)) {
+    if (member->name[0]) {
+        kv_format(shown->name, sizeof shown->name, "%s", member->name);
+    } else if (has_client_address || member->reachable || !is_standby(member)) {
+        /* An empty name would mean that the member has not started. */
         write_name(context->member_names, member, shown);
     }
     kv_format(shown->peer_url, URL_BYTES, "%s://%s", context->peer_scheme, member->peer_address);

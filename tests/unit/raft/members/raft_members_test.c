@@ -22,6 +22,8 @@ static void a_text_comes_back(void **state)
         "[fe80::1%eth0]:4701 last=7",
         "c:4701 for=3 join=00000000000000ff",
         "d:4701 stay join=ffffffffffffffff last=18446744073709551615",
+        "e:4701 name=m1",
+        "e:4701 stay last=7 name=a name= stay last=9 ",
     };
 
     (void)state;
@@ -69,6 +71,8 @@ static void a_malformed_text_is_refused(void **state)
         "a:1 join=00000000000000FF",
         "a:1 last=2 for=3",
         "a:1 colour=red",
+        "a:1 name=",
+        "a:1  name=b",
     };
     char longest[KV_PEER_ADDRESS_BYTES + 1];
     struct kv_raft_member member = {.id = 5};
@@ -757,6 +761,64 @@ static void a_newcomer_moves_to_the_place_that_it_takes(void **state)
     assert_int_equal(look(&scene), KV_STEP_NONE);
 }
 
+static void a_name_is_printable_text(void **state)
+{
+    char longest[KV_NAME_BYTES_MAX + 2] = "";
+
+    (void)state;
+    memset(longest, 'a', KV_NAME_BYTES_MAX + 1);
+    assert_false(kv_member_is_name(longest));
+    assert_true(kv_member_is_name(longest + 1));
+    assert_true(kv_member_is_name("n\xc5\x93ud 1"));
+    assert_false(kv_member_is_name(""));
+    assert_false(kv_member_is_name("a\nb"));
+    assert_false(kv_member_is_name("a\xff"));
+}
+
+static void a_member_keeps_the_name_that_it_has_said(void **state)
+{
+    struct scene scene;
+
+    (void)state;
+    set_up(&scene, 3, 0);
+    scene.sights[1].name = "m2";
+    scene.sights[2] = (struct kv_member_sight){.name = "m3"};
+    assert_int_equal(look(&scene), KV_STEP_CHANGE);
+    assert_string_equal(scene.next.list[1].name, "m2");
+    assert_string_equal(scene.next.list[2].name, "");
+    scene.members = scene.next;
+    assert_int_equal(look(&scene), KV_STEP_NONE);
+    scene.sights[1].name = NULL;
+    assert_int_equal(look(&scene), KV_STEP_NONE);
+}
+
+/* Each first member may still have addresses of its own for the others. */
+static void names_leave_a_cluster_unchanged(void **state)
+{
+    (void)state;
+    for (int is_unchanged = 0; is_unchanged <= 1; is_unchanged++) {
+        struct raft_configuration configuration;
+        struct kv_members read;
+        struct raft_buffer data;
+        struct scene scene;
+
+        set_up(&scene, 3, 0);
+        scene.members.is_unchanged = is_unchanged;
+        scene.members.last_id = is_unchanged ? 3 : 9;
+        scene.sights[0].name = "m1";
+        assert_int_equal(look(&scene), KV_STEP_CHANGE);
+        assert_int_equal(kv_members_encode(&scene.next, &data), 0);
+        assert_int_equal(kv_configuration_decode(kv_slice_of(data.base, data.len), &configuration),
+                         0);
+        assert_int_equal(kv_members_read(&configuration, &read), 0);
+        assert_string_equal(read.list[0].name, "m1");
+        assert_int_equal(read.is_unchanged, is_unchanged);
+        assert_int_equal(read.last_id, scene.members.last_id);
+        raft_configuration_close(&configuration);
+        raft_free(data.base);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -790,6 +852,9 @@ int main(void)
         cmocka_unit_test(nodes_exchange_their_addresses),
         cmocka_unit_test(an_operator_moves_what_does_not_say_where_it_is),
         cmocka_unit_test(a_newcomer_moves_to_the_place_that_it_takes),
+        cmocka_unit_test(a_name_is_printable_text),
+        cmocka_unit_test(a_member_keeps_the_name_that_it_has_said),
+        cmocka_unit_test(names_leave_a_cluster_unchanged),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
