@@ -525,6 +525,7 @@ static int open_node(struct app *app, struct kv_error *ret_error)
         .n_members = app->config.n_members,
         .joined_cluster_id = app->membership.cluster_id,
         .peer_address = app->addresses.peer[0] ? app->addresses.peer : NULL,
+        .name = app->config.etcd_name[0] ? app->config.etcd_name : NULL,
         .seeds = app->config.join,
         .may_rejoin = app->config.rejoin,
         .client_address = app->addresses.client,
@@ -570,9 +571,11 @@ static int announce_ports(const struct app *app, struct kv_error *ret_error)
 /* The TLS files, the data directory and the client ports; the exit code in case of an error. */
 static int open_outside(struct app *app, struct kv_error *ret_error)
 {
-    const int status = kv_security_open(&app->security, &app->config, &app->loop, ret_error);
+    int status = kv_member_refuse_etcd(app->config.data_dir, ret_error);
     struct kv_disk disk;
 
+    status =
+        status ? status : kv_security_open(&app->security, &app->config, &app->loop, ret_error);
     if (status != 0) {
         return exit_code_of(status);
     }
@@ -755,6 +758,7 @@ int main(int argc, char **argv)
 
     kv_standard_streams_open();
     code = kv_tools_main(argc, argv);
+    code = code >= 0 ? code : kv_config_etcd_main(argc, argv);
     if (code >= 0) {
         return code;
     }

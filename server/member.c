@@ -19,6 +19,29 @@
 #include <sys/auxv.h>
 #include <unistd.h>
 
+static bool has_file(const char *directory, const char *name)
+{
+    char path[PATH_MAX];
+
+    kv_format(path, sizeof path, "%s/%s", directory, name);
+    return access(path, F_OK) == 0;
+}
+
+int kv_member_refuse_etcd(const char *directory, struct kv_error *ret_error)
+{
+    if (!has_file(directory, "member/snap/db") || has_file(directory, "meta")) {
+        return 0;
+    }
+    return kv_error_set(ret_error,
+                        KV_WRONG_NODE,
+                        "%.100s has the data of etcd. Stop etcd, and run `kvd restore "
+                        "%.100s/member/snap/db --data-dir NEW`; a file of `etcdctl snapshot save` "
+                        "works too. Start one node on NEW, and the others with --join. See "
+                        "docs/guide/migration.md",
+                        directory,
+                        directory);
+}
+
 static const char *own_address(const struct kv_config *config)
 {
     return config->peer_address[0] ? config->peer_address : config->listen_peer;

@@ -25,6 +25,9 @@ struct kv_newcomer {
     struct kv_transport_tls tls;
 };
 
+/* Refuses a data directory that has etcd's data and none of kvd's. KV_WRONG_NODE. */
+int kv_member_refuse_etcd(const char *directory, struct kv_error *ret_error) KV_MUST_CHECK;
+
 /* Sets config->node_id, and the members that are dialed first. A new node waits until it is a
  * member. With --rejoin, may first replace the config's members by join. Does nothing for a first
  * member. Errors of kv_meta_read, kv_joining_nonce, kv_joining_check_removed and kv_join. */

@@ -60,7 +60,8 @@ static uint64_t fit_clients(const struct kv_config *config, uint64_t limit, uint
 struct kv_descriptors kv_process_raise_descriptors(struct kv_config *config)
 {
     const uint64_t of_threads =
-        kv_ports_count_threads(config) * (DESCRIPTORS_OF_THREAD + config->n_client_listeners);
+        kv_ports_count_threads(config) * (DESCRIPTORS_OF_THREAD + config->n_client_listeners) +
+        minus(config->n_http_listeners, 1);
     struct kv_descriptors shares = {0};
     struct rlimit limit;
     uint64_t left, clients;

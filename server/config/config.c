@@ -403,6 +403,8 @@ static bool is_printed(const struct kv_option *option, const char *field)
                                         "dynamodb-stream-retention",
                                         "dynamodb-strict",
                                         "etcd-metrics",
+                                        "etcd-name",
+                                        "etcd-request-limit",
                                         "http-published-on",
                                         "link-tls-ca",
                                         "log-format",

@@ -47,6 +47,8 @@ struct kv_config {
     char listen_client[KV_CONFIG_TEXT_BYTES];
     char protocols[KV_CONFIG_WORD_BYTES];
     char etcd_version[KV_CONFIG_WORD_BYTES];
+    char etcd_name[KV_NAME_BYTES_MAX + 1];
+    uint64_t etcd_request_bytes; /* 0: the settings bound a request */
     char etcd_member_names[4 * KV_CONFIG_TEXT_BYTES];
     char etcd_metrics[KV_CONFIG_WORD_BYTES];
     char http_published_on[KV_CONFIG_TEXT_BYTES];
@@ -91,6 +93,8 @@ struct kv_config {
     /* Derived. */
     char client_listeners[KV_CLIENT_ADDRESSES_MAX][KV_ADDRESS_BYTES]; /* of listen_client */
     size_t n_client_listeners;                                        /* at least 1 */
+    char http_listeners[KV_CLIENT_ADDRESSES_MAX][KV_ADDRESS_BYTES];   /* of listen_http */
+    size_t n_http_listeners;
     char listen_redis[KV_ADDRESS_BYTES];       /* of listen_redis_text; "": none */
     char redis_socket[KV_CONFIG_SOCKET_BYTES]; /* likewise */
     unsigned redis_socket_mode;
@@ -122,6 +126,11 @@ int kv_config_load(int argc,
                    struct kv_config *ret_config,
                    enum kv_config_action *ret_action,
                    struct kv_error *ret_error) KV_MUST_CHECK;
+
+/* Runs `kvd --read-etcd-config FILE` for kvd-etcd, which has no parser of YAML. Prints KEY=VALUE
+ * and a zero byte for each key. A nested key is OUTER.INNER, and a list has commas. Returns the
+ * exit code, or -1 for other arguments. */
+int kv_config_etcd_main(int argc, char *const *argv);
 
 /* What works, and is probably not what is meant: one call for each. */
 void kv_config_warn(const struct kv_config *config,

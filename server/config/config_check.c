@@ -158,28 +158,29 @@ static int check_addresses(const char *option, const char *text, struct kv_error
     return status;
 }
 
-static int parse_client_listeners(struct kv_config *config, struct kv_error *ret_error)
+static int parse_listeners(const char *option,
+                           const char *list,
+                           char ret_listeners[KV_CLIENT_ADDRESSES_MAX][KV_ADDRESS_BYTES],
+                           size_t *ret_n,
+                           struct kv_error *ret_error)
 {
-    const char *list = config->listen_client;
     struct kv_slice item;
-    int status = list[0] ? 0 : check_address("client-listen", list, false, ret_error);
+    int status = 0;
 
-    config->n_client_listeners = 0;
+    *ret_n = 0;
     while (status == 0 && kv_next_item(&list, &item)) {
         char address[KV_CONFIG_TEXT_BYTES];
 
-        if (config->n_client_listeners == KV_CLIENT_ADDRESSES_MAX) {
+        if (*ret_n == KV_CLIENT_ADDRESSES_MAX) {
             return kv_error_set(ret_error,
                                 KV_INVALID,
-                                "client-listen: the limit is %u addresses",
+                                "%s: the limit is %u addresses",
+                                option,
                                 KV_CLIENT_ADDRESSES_MAX);
         }
         kv_format(address, sizeof address, "%.*s", (int)item.size, (const char *)item.data);
-        status = check_address("client-listen", address, false, ret_error);
-        kv_format(config->client_listeners[config->n_client_listeners++],
-                  KV_ADDRESS_BYTES,
-                  "%s",
-                  address);
+        status = check_address(option, address, false, ret_error);
+        kv_format(ret_listeners[(*ret_n)++], KV_ADDRESS_BYTES, "%s", address);
     }
     return status;
 }
@@ -236,11 +237,16 @@ int kv_option_check(struct kv_config *config,
     const char *text = (const char *)config + option->offset;
     bool may_be_empty = option->type == KV_OPTION_FILE || kv_option_is_extra_listener(option) ||
                         strcmp(option->name, "etcd-member-names") == 0 ||
+                        strcmp(option->name, "etcd-name") == 0 ||
                         option->type == KV_OPTION_ADDRESS || option->type == KV_OPTION_ADDRESSES ||
                         option->type == KV_OPTION_MEMBERS;
 
     if (option->type == KV_OPTION_LISTEN_OR_PATH) {
         return parse_redis_listeners(config, ret_error);
+    }
+    if (text == config->listen_http) {
+        return parse_listeners(
+            option->name, text, config->http_listeners, &config->n_http_listeners, ret_error);
     }
     if (!kv_option_is_text(option) || (text[0] == '\0' && may_be_empty)) {
         return 0;
@@ -255,7 +261,12 @@ int kv_option_check(struct kv_config *config,
         return check_addresses(option->name, text, ret_error);
     }
     if (option->type == KV_OPTION_LISTENS) {
-        return parse_client_listeners(config, ret_error);
+        return text[0] ? parse_listeners(option->name,
+                                         text,
+                                         config->client_listeners,
+                                         &config->n_client_listeners,
+                                         ret_error)
+                       : check_address(option->name, text, false, ret_error);
     }
     if (option->type == KV_OPTION_LISTEN || option->type == KV_OPTION_ADDRESS) {
         return check_address(option->name, text, option->type == KV_OPTION_ADDRESS, ret_error);
@@ -342,7 +353,7 @@ struct listener {
     const char *address; /* "": none */
 };
 
-enum { LISTENERS_MAX = KV_CLIENT_ADDRESSES_MAX + KV_OPTIONS_MAX };
+enum { LISTENERS_MAX = 2 * KV_CLIENT_ADDRESSES_MAX + KV_OPTIONS_MAX };
 
 /* Returns their number. */
 static size_t list_listeners(const struct kv_config *config, struct listener *ret_listeners)
@@ -355,6 +366,11 @@ static size_t list_listeners(const struct kv_config *config, struct listener *re
     for (const struct kv_option *each = kv_options; each < kv_options + kv_n_options; each++) {
         if (each->type == KV_OPTION_LISTEN || each->type == KV_OPTION_LISTEN_OR_PATH) {
             ret_listeners[n++] = (struct listener){each->name, kv_option_listener(config, each)};
+        }
+        for (size_t i = 0; each->offset == offsetof(struct kv_config, listen_http) &&
+                           i < config->n_http_listeners;
+             i++) {
+            ret_listeners[n++] = (struct listener){each->name, config->http_listeners[i]};
         }
     }
     return n;
@@ -376,10 +392,11 @@ static int check_listeners(struct kv_config *config, struct kv_error *ret_error)
                 config->listen_redis[0] = config->listen_redis_text[0] = '\0';
                 continue;
             }
-            if (i < config->n_client_listeners) {
+            if (strcmp(listeners[i].option, listeners[k].option) == 0) {
                 return kv_error_set(ret_error,
                                     KV_INVALID,
-                                    "client-listen: %.80s and %.80s are the same port",
+                                    "%s: %.80s and %.80s are the same port",
+                                    listeners[i].option,
                                     listeners[k].address,
                                     listeners[i].address);
             }

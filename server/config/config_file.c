@@ -341,17 +341,17 @@ static int read_text(struct reader *reader, struct kv_slice text)
 }
 
 /* The whole file; its end is where fread has nothing more. */
-static int read_bytes(struct reader *reader, struct kv_buf *raw)
+int kv_config_read_bytes(const char *path, struct kv_buf *raw, struct kv_error *ret_error)
 {
-    FILE *file = fopen(reader->path, "re");
+    FILE *file = fopen(path, "re");
     size_t size = 1;
     int error;
 
     if (!file) {
-        return kv_error_set(reader->ret_error,
+        return kv_error_set(ret_error,
                             KV_INVALID,
                             "cannot read the configuration file %.300s: %s",
-                            reader->path,
+                            path,
                             strerror(errno));
     }
     while (size > 0) {
@@ -359,10 +359,10 @@ static int read_bytes(struct reader *reader, struct kv_buf *raw)
 
         if (!p) {
             fclose(file);
-            return kv_error_set(reader->ret_error,
+            return kv_error_set(ret_error,
                                 KV_INVALID,
                                 "%.300s has more than %u bytes: this is not a configuration file",
-                                reader->path,
+                                path,
                                 (unsigned)KV_CONFIG_FILE_BYTES_MAX);
         }
         size = fread(p, 1, PIECE_BYTES, file);
@@ -371,10 +371,10 @@ static int read_bytes(struct reader *reader, struct kv_buf *raw)
     error = ferror(file) ? errno : 0;
     fclose(file);
     return error == 0 ? 0
-                      : kv_error_set(reader->ret_error,
+                      : kv_error_set(ret_error,
                                      KV_INVALID,
                                      "cannot read the configuration file %.300s: %s",
-                                     reader->path,
+                                     path,
                                      strerror(error));
 }
 
@@ -389,7 +389,7 @@ int kv_config_read_file(struct kv_config *config, const char *path, struct kv_er
     KV_ASSERT(kv_n_options <= KV_OPTIONS_MAX);
     kv_buf_init(&raw, KV_CONFIG_FILE_BYTES_MAX);
     kv_buf_init(&scratch, 2 * KV_CONFIG_FILE_BYTES_MAX);
-    status = read_bytes(&reader, &raw);
+    status = kv_config_read_bytes(path, &raw, ret_error);
     if (status == 0) {
         status = kv_text_decode(
             kv_slice_of(raw.data, raw.size), path, KV_TEXT_SETTINGS, &scratch, &text, ret_error);

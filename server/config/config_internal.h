@@ -4,7 +4,7 @@
 
 #include "server/config/config.h"
 
-enum { KV_OPTIONS_MAX = 64 };
+enum { KV_OPTIONS_MAX = 80 };
 
 enum kv_option_type {
     KV_OPTION_TEXT,
@@ -51,6 +51,10 @@ bool kv_option_is_text(const struct kv_option *option);
 int kv_config_read_file(struct kv_config *config,
                         const char *path,
                         struct kv_error *ret_error) KV_MUST_CHECK;
+/* Appends the whole file to `raw`. KV_INVALID: it cannot be read, or does not fit. */
+int kv_config_read_bytes(const char *path,
+                         struct kv_buf *raw,
+                         struct kv_error *ret_error) KV_MUST_CHECK;
 /* Tells whether the option gives clients a port beside client-listen. It may be empty. */
 bool kv_option_is_extra_listener(const struct kv_option *option);
 /* Returns the address of an option that has one to listen on; "": none. */

@@ -1,4 +1,5 @@
 /* The options of the protocols that share the client port with kvd's own. */
+#include "raft/members/members.h"
 #include "server/config/config_internal.h"
 
 #include <string.h>
@@ -91,6 +92,10 @@ int kv_option_check_protocols(struct kv_config *config,
     }
     if (strcmp(option->name, "etcd-member-names") == 0) {
         return check_member_names(config->etcd_member_names, ret_error);
+    }
+    if (strcmp(option->name, "etcd-name") == 0 && !kv_member_is_name(config->etcd_name)) {
+        return kv_error_set(
+            ret_error, KV_INVALID, "etcd-name must be UTF-8 without control characters");
     }
     if (strcmp(option->name, "etcd-version") == 0) {
         return check_etcd_version(config->etcd_version, ret_error);

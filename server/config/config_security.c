@@ -193,6 +193,11 @@ bool kv_config_listens_beyond_loopback(const struct kv_config *config)
             return true;
         }
     }
+    for (size_t i = 0; i < config->n_http_listeners; i++) {
+        if (is_beyond_loopback(config->http_listeners[i])) {
+            return true;
+        }
+    }
     for (const struct kv_option *each = kv_options; each < kv_options + kv_n_options; each++) {
         if (kv_option_is_extra_listener(each) &&
             is_beyond_loopback(kv_option_listener(config, each))) {

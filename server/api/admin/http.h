@@ -10,7 +10,7 @@ struct kv_vitals;
 
 struct kv_http_options {
     struct uv_loop_s *loop; /* the core's */
-    const char *listen;     /* host:port */
+    const char *listen;     /* host:port,... */
     const char *version;
     struct kv_server *server; /* for its counters, its users and its node; not started yet */
     struct kv_net_security security;

@@ -58,6 +58,7 @@ struct kv_rpc *kv_etcd_open_call(struct kv_calls *calls, struct kv_rpc_options *
     struct etcd_thread *etcd = etcd_of(calls->conn->thread);
 
     options->errors = &errors;
+    options->has_large_values = etcd->context.request_bytes != 0;
     options->api_context = &etcd->context;
     options->stats = &etcd->methods[place_of(options->method)];
     return kv_rpc_open(calls, options);
@@ -74,6 +75,7 @@ static void open_threads(struct kv_server *server)
 
         etcd->context = (struct kv_etcd_context){
             .progress_ms = config->etcd_progress_ms,
+            .request_bytes = config->etcd_request_bytes,
             .etcd_version = config->etcd_version,
             .member_names = config->etcd_member_names,
             .peer_scheme = server->options.security.peer_keeper ? "https" : "http",

@@ -541,6 +541,7 @@ static struct kv_rpc *new_rpc(struct kv_calls *calls, const struct kv_rpc_option
     rpc->ops = options->ops;
     rpc->owner = options->owner;
     rpc->errors = options->errors;
+    rpc->has_large_values = options->has_large_values || options->method->has_large_values;
     rpc->stats = options->stats ? options->stats : &shared->unread_stats;
     rpc->opened_ns = thread->now_ns;
     rpc->deadline_ns = options->timeout_ms > 0 && options->timeout_ms < longest_ms

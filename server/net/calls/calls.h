@@ -62,6 +62,7 @@ struct kv_rpc_options {
     struct kv_slice access_key_id; /* copied; in place of a token, for a signed request */
     uint64_t timeout_ms;           /* 0: none */
     bool needs_leader;             /* the metadata `hasleader` */
+    bool has_large_values;         /* as of a method: the handler bounds the whole request */
     const struct kv_rpc_ops *ops;
     void *owner;
 };

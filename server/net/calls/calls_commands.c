@@ -142,7 +142,7 @@ static int prepare(struct submission *submission, const Kv__Request *request)
     if (size > KV_REQUEST_BYTES_MAX) {
         return kv_error_set(&decoded->error, KV_TOO_LARGE, "the request has %zu bytes", size);
     }
-    if (submission->rpc->call.method->has_large_values) {
+    if (submission->rpc->has_large_values) {
         kv_judge_request(&node->settings, false, decoded);
     } else {
         judge(&node->settings, size, decoded);

@@ -55,6 +55,7 @@ struct kv_rpc {
     uint64_t claimed_identity;              /* by key_id, until the signature is checked; 0: none */
     uint8_t key_id[KV_ACCESS_KEY_ID_BYTES]; /* zeros for an id of another size */
     bool is_signed;
+    bool has_large_values; /* by its method or its options */
     struct kv_rpc_message *inbox, *inbox_last;
     size_t inbox_bytes;
     struct kv_net_room *room;   /* of its streams; NULL until it needs one */

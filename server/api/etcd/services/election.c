@@ -26,7 +26,9 @@ static void campaign(struct kv_net_call *call, const ProtobufCMessage *message)
     static const struct kv_etcd_contest contest = {on_elected, not_leader};
     const Etcd__CampaignRequest *request = (const Etcd__CampaignRequest *)message;
 
-    kv_etcd_contend(call, &contest, request->name, request->lease, request->value);
+    if (!kv_etcd_is_too_large(call, message)) {
+        kv_etcd_contend(call, &contest, request->name, request->lease, request->value);
+    }
 }
 
 /* ---------------------------------------------------------------- Proclaim and Resign */
@@ -50,7 +52,7 @@ static void proclaim(struct kv_net_call *call, const ProtobufCMessage *message)
     Kv__Request request = KV__REQUEST__INIT;
     Kv__Put put = KV__PUT__INIT;
 
-    if (!check_leader(call, asked->leader)) {
+    if (!check_leader(call, asked->leader) || kv_etcd_is_too_large(call, message)) {
         return;
     }
     /* The compare would take 0 for an absent key, and the put would make a key without a lease. */

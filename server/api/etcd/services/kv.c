@@ -92,6 +92,9 @@ static void put_message(struct kv_net_call *call, const ProtobufCMessage *messag
         kv_etcd_fail(call, error);
         return;
     }
+    if (kv_etcd_is_too_large(call, message)) {
+        return;
+    }
     *KV_CALL_STATE(call, int64_t) = request->lease;
     kv_etcd_put_command(request, &put);
     command.command_case = KV__REQUEST__COMMAND_PUT;
@@ -153,6 +156,9 @@ static void delete_message(struct kv_net_call *call, const ProtobufCMessage *mes
 
     if (error != KV_ETCD_OK) {
         kv_etcd_fail(call, error);
+        return;
+    }
+    if (kv_etcd_is_too_large(call, message)) {
         return;
     }
     kv_etcd_delete_command(request, &deletion);

@@ -52,6 +52,17 @@ static bool is_own_limit(const Kv__Hint *hint)
             strcmp(hint->limit, "command-memory") == 0);
 }
 
+bool kv_etcd_is_too_large(struct kv_net_call *call, const ProtobufCMessage *request)
+{
+    const uint64_t limit = kv_etcd_context_of(call)->request_bytes;
+
+    if (limit == 0 || protobuf_c_message_get_packed_size(request) <= limit) {
+        return false;
+    }
+    kv_etcd_fail(call, KV_ETCD_TOO_LARGE);
+    return true;
+}
+
 bool kv_etcd_failed(struct kv_net_call *call, const Kv__Reply *reply)
 {
     if (reply->code == KV__CODE__TOO_LARGE && is_own_limit(reply->hint)) {

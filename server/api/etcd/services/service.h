@@ -11,6 +11,7 @@ struct kv_etcd_watch_cache;
 /* The api_context of a call. Strings are never NULL. */
 struct kv_etcd_context {
     uint64_t progress_ms;     /* between two notifications of a watch with progress_notify */
+    uint64_t request_bytes;   /* of the largest write; 0: the settings bound it */
     const char *etcd_version; /* that the node claims, such as "3.5.33" */
     const char *member_names; /* NAME=PEER_ADDRESS,...; other members are named node-ID */
     const char *peer_scheme;  /* "http" or "https" */
@@ -55,6 +56,8 @@ void kv_etcd_fail(struct kv_net_call *call, enum kv_etcd_error error);
 void kv_etcd_fail_code(struct kv_net_call *call, Kv__Code code, const char *message);
 /* Ends the call if the reply is an error, and says whether it was. */
 bool kv_etcd_failed(struct kv_net_call *call, const Kv__Reply *reply);
+/* Ends the call if the request of a write exceeds etcd-request-limit, and says whether it does. */
+bool kv_etcd_is_too_large(struct kv_net_call *call, const ProtobufCMessage *request);
 
 /* --- keys --- */
 /* Translates key and range_end, which it borrows. An end at or before the key gives the empty range

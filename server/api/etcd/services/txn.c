@@ -395,6 +395,9 @@ void kv_etcd_txn_message(struct kv_net_call *call, const ProtobufCMessage *reque
         kv_etcd_fail(call, KV_ETCD_DUPLICATE_KEY);
         return;
     }
+    if (builder.put_count + builder.deletion_count > 0 && kv_etcd_is_too_large(call, request)) {
+        return;
+    }
     outermost.compares_first = builder.has_nested_compare;
     command.serializable = builder.is_serializable;
     command.command_case = KV__REQUEST__COMMAND_TXN;

@@ -267,6 +267,12 @@ static void test_several_client_addresses(void **state)
     expect_message(load(ARGS("--client-listen=:1,a:1"), NULL), ":1 and a:1 are the same port");
     expect_message(load(ARGS("--client-listen=:1,:4701"), NULL), "and peer-listen cannot both");
     expect_message(load(ARGS("--client-listen=:1,:2,:3,:4,:5,:6,:7,:8,:9"), NULL), "limit is 8");
+    assert_int_equal(load_file("http-listen: [localhost, '10.0.0.1:2381']\n"), 0);
+    assert_string_equal(config.listen_http, "localhost:4702,10.0.0.1:2381");
+    assert_true(kv_config_listens_beyond_loopback(&config));
+    expect_message(load(ARGS("--http-listen=:1,a:1"), NULL),
+                   "http-listen: :1 and a:1 are the same");
+    expect_message(load(ARGS("--http-listen=:1,:4701"), NULL), "and http-listen cannot both");
 }
 
 static void test_protocols(void **state)
@@ -278,6 +284,7 @@ static void test_protocols(void **state)
     expect_message(load(ARGS("--protocols=kvd,redis"), NULL), "redis has its own port");
     expect_message(load(ARGS("--etcd-version=3.5"), NULL), "must be three numbers");
     expect_message(load(ARGS("--etcd-member-names=a=b:1,c"), NULL), "\"c\" is not NAME=HOST:PORT");
+    expect_message(load(ARGS("--etcd-name=a\xff"), NULL), "etcd-name");
     expect_message(load(ARGS("--memcached-prefix="), NULL), "memcached-prefix is empty");
 }
 
