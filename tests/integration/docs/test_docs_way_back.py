@@ -8,6 +8,7 @@ import subprocess
 
 import pytest
 
+import newest
 from etcdapi import Etcd, etcd_server
 from kvcluster import HOST, KVCTL, KVD, MIB, PATIENCE_S, ROOT, WITH_REDIS, kv, wait_until
 from ports import free_ports
@@ -49,19 +50,23 @@ class Shell:
 
 def test_back_to_redis(node, tmp_path):
     shell, file = Shell(node, tmp_path), tmp_path / "dump.rdb"
-    default, for_valkey, from_backup = blocks_of(
+    from_node, from_backup = blocks_of(
         "Back to Redis", {"-h KVD -p 6379": f"-h {HOST} -p {node.ports['redis']}"})
-    download, start = default.splitlines()
+    target, download, start = from_node.splitlines()
     (port,) = free_ports(1)
     with node.redis() as kvd:
         run(kvd, [("SET", "string", 1, "EX", 1000), ("HSET", "hash", "a", 1)])
-        shell.run(download)
+        run(kvd, [("HEXPIRE", "hash", 1000, "FIELDS", 1, "a")])
+        shell.run(f"{target}\n{download}")
+        start = start.replace("redis-server", str(newest.program("redis-server")))
         with shell.running(f"{start} --bind {HOST} --port {port}"):
             wait_until(lambda: listens(port), "Redis listens")
             with Resp((HOST, port)) as redis:
                 wait_until(lambda: say(redis, "PING") == b"+PONG\r\n", "the file is loaded")
                 assert_equal(redis, kvd)
-    shell.run(for_valkey)
+                asked = "HPEXPIRETIME hash FIELDS 1 a"
+                assert say(redis, asked) == say(kvd, asked) != b"*1\r\n:-1\r\n"
+    shell.run(f"{target.replace('target redis', 'target valkey')}\n{download}")
     assert file.read_bytes().startswith(b"VALKEY080")
     shell.run(from_backup)
     assert file.read_bytes().startswith(b"REDIS0012")
