@@ -788,18 +788,20 @@ class Dump(_message.Message):
     def __init__(self, key: _Optional[bytes] = ...) -> None: ...
 
 class ElementsResult(_message.Message):
-    __slots__ = ["cursor", "elements", "key", "more", "stored"]
+    __slots__ = ["cursor", "elements", "key", "more", "rest", "stored"]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
     ELEMENTS_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
+    REST_FIELD_NUMBER: _ClassVar[int]
     STORED_FIELD_NUMBER: _ClassVar[int]
     cursor: bytes
     elements: _containers.RepeatedScalarFieldContainer[bytes]
     key: bytes
     more: bool
+    rest: int
     stored: int
-    def __init__(self, elements: _Optional[_Iterable[bytes]] = ..., more: _Optional[bool] = ..., cursor: _Optional[bytes] = ..., stored: _Optional[int] = ..., key: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, elements: _Optional[_Iterable[bytes]] = ..., more: _Optional[bool] = ..., cursor: _Optional[bytes] = ..., stored: _Optional[int] = ..., key: _Optional[bytes] = ..., rest: _Optional[int] = ...) -> None: ...
 
 class Event(_message.Message):
     __slots__ = ["elements", "entries", "fields", "kind", "kv", "members", "previous", "removed", "removed_ids", "replaced"]
@@ -1246,14 +1248,16 @@ class HashField(_message.Message):
     def __init__(self, name: _Optional[bytes] = ..., value: _Optional[bytes] = ..., ttl_ms: _Optional[int] = ...) -> None: ...
 
 class HashFieldsResult(_message.Message):
-    __slots__ = ["cursor", "fields", "more"]
+    __slots__ = ["cursor", "fields", "more", "rest"]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
     FIELDS_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
+    REST_FIELD_NUMBER: _ClassVar[int]
     cursor: bytes
     fields: _containers.RepeatedCompositeFieldContainer[HashField]
     more: bool
-    def __init__(self, fields: _Optional[_Iterable[_Union[HashField, _Mapping]]] = ..., more: _Optional[bool] = ..., cursor: _Optional[bytes] = ...) -> None: ...
+    rest: int
+    def __init__(self, fields: _Optional[_Iterable[_Union[HashField, _Mapping]]] = ..., more: _Optional[bool] = ..., cursor: _Optional[bytes] = ..., rest: _Optional[int] = ...) -> None: ...
 
 class HashGet(_message.Message):
     __slots__ = ["at_revision", "fields", "key"]
@@ -1312,16 +1316,18 @@ class HashRandom(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., count: _Optional[int] = ..., repeats: _Optional[bool] = ...) -> None: ...
 
 class HashScan(_message.Message):
-    __slots__ = ["at_revision", "cursor", "key", "limit"]
+    __slots__ = ["at_revision", "cursor", "key", "limit", "with_rest"]
     AT_REVISION_FIELD_NUMBER: _ClassVar[int]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
+    WITH_REST_FIELD_NUMBER: _ClassVar[int]
     at_revision: int
     cursor: bytes
     key: bytes
     limit: int
-    def __init__(self, key: _Optional[bytes] = ..., cursor: _Optional[bytes] = ..., limit: _Optional[int] = ..., at_revision: _Optional[int] = ...) -> None: ...
+    with_rest: bool
+    def __init__(self, key: _Optional[bytes] = ..., cursor: _Optional[bytes] = ..., limit: _Optional[int] = ..., at_revision: _Optional[int] = ..., with_rest: _Optional[bool] = ...) -> None: ...
 
 class HashSet(_message.Message):
     __slots__ = ["fields", "if_absent", "if_present", "keep_ttl", "key"]
@@ -2138,10 +2144,11 @@ class LoginResult(_message.Message):
     def __init__(self, user: _Optional[str] = ..., token: _Optional[bytes] = ..., token_ttl_ms: _Optional[int] = ..., access_key_id: _Optional[str] = ..., secret_access_key: _Optional[bytes] = ...) -> None: ...
 
 class Member(_message.Message):
-    __slots__ = ["client_address", "leader", "match_index", "node_id", "peer_address", "reachable", "role", "snapshot_progress"]
+    __slots__ = ["client_address", "leader", "match_index", "name", "node_id", "peer_address", "reachable", "role", "snapshot_progress"]
     CLIENT_ADDRESS_FIELD_NUMBER: _ClassVar[int]
     LEADER_FIELD_NUMBER: _ClassVar[int]
     MATCH_INDEX_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
     NODE_ID_FIELD_NUMBER: _ClassVar[int]
     PEER_ADDRESS_FIELD_NUMBER: _ClassVar[int]
     REACHABLE_FIELD_NUMBER: _ClassVar[int]
@@ -2150,12 +2157,13 @@ class Member(_message.Message):
     client_address: str
     leader: bool
     match_index: int
+    name: str
     node_id: int
     peer_address: str
     reachable: bool
     role: str
     snapshot_progress: SnapshotProgress
-    def __init__(self, node_id: _Optional[int] = ..., peer_address: _Optional[str] = ..., client_address: _Optional[str] = ..., role: _Optional[str] = ..., leader: _Optional[bool] = ..., reachable: _Optional[bool] = ..., match_index: _Optional[int] = ..., snapshot_progress: _Optional[_Union[SnapshotProgress, _Mapping]] = ...) -> None: ...
+    def __init__(self, node_id: _Optional[int] = ..., peer_address: _Optional[str] = ..., client_address: _Optional[str] = ..., role: _Optional[str] = ..., leader: _Optional[bool] = ..., reachable: _Optional[bool] = ..., match_index: _Optional[int] = ..., snapshot_progress: _Optional[_Union[SnapshotProgress, _Mapping]] = ..., name: _Optional[str] = ...) -> None: ...
 
 class MemberAdd(_message.Message):
     __slots__ = ["nonce", "peer_address", "replaces", "stay"]
@@ -2487,7 +2495,7 @@ class QuotaUse(_message.Message):
     def __init__(self, quota: _Optional[_Union[Quota, _Mapping]] = ..., keys: _Optional[int] = ..., bytes: _Optional[int] = ..., leased_keys: _Optional[int] = ..., counting: _Optional[bool] = ..., refused: _Optional[int] = ...) -> None: ...
 
 class Range(_message.Message):
-    __slots__ = ["at_revision", "count_only", "credit", "cursor", "descending", "glob", "keys_only", "limit", "max_create_revision", "max_mod_revision", "min_create_revision", "min_mod_revision", "order_by", "permitted_only", "range", "stream", "with_total"]
+    __slots__ = ["at_revision", "count_only", "credit", "cursor", "descending", "glob", "keys_only", "limit", "max_create_revision", "max_mod_revision", "min_create_revision", "min_mod_revision", "order_by", "permitted_only", "range", "stream", "with_rest", "with_total"]
     AT_REVISION_FIELD_NUMBER: _ClassVar[int]
     COUNT_ONLY_FIELD_NUMBER: _ClassVar[int]
     CREDIT_FIELD_NUMBER: _ClassVar[int]
@@ -2504,6 +2512,7 @@ class Range(_message.Message):
     PERMITTED_ONLY_FIELD_NUMBER: _ClassVar[int]
     RANGE_FIELD_NUMBER: _ClassVar[int]
     STREAM_FIELD_NUMBER: _ClassVar[int]
+    WITH_REST_FIELD_NUMBER: _ClassVar[int]
     WITH_TOTAL_FIELD_NUMBER: _ClassVar[int]
     at_revision: int
     count_only: bool
@@ -2521,24 +2530,27 @@ class Range(_message.Message):
     permitted_only: bool
     range: KeyRange
     stream: bool
+    with_rest: bool
     with_total: bool
-    def __init__(self, range: _Optional[_Union[KeyRange, _Mapping]] = ..., limit: _Optional[int] = ..., descending: _Optional[bool] = ..., keys_only: _Optional[bool] = ..., count_only: _Optional[bool] = ..., at_revision: _Optional[int] = ..., min_mod_revision: _Optional[int] = ..., max_mod_revision: _Optional[int] = ..., min_create_revision: _Optional[int] = ..., max_create_revision: _Optional[int] = ..., cursor: _Optional[bytes] = ..., stream: _Optional[bool] = ..., credit: _Optional[int] = ..., permitted_only: _Optional[bool] = ..., with_total: _Optional[bool] = ..., order_by: _Optional[_Union[RangeOrder, str]] = ..., glob: _Optional[_Union[KeyGlob, _Mapping]] = ...) -> None: ...
+    def __init__(self, range: _Optional[_Union[KeyRange, _Mapping]] = ..., limit: _Optional[int] = ..., descending: _Optional[bool] = ..., keys_only: _Optional[bool] = ..., count_only: _Optional[bool] = ..., at_revision: _Optional[int] = ..., min_mod_revision: _Optional[int] = ..., max_mod_revision: _Optional[int] = ..., min_create_revision: _Optional[int] = ..., max_create_revision: _Optional[int] = ..., cursor: _Optional[bytes] = ..., stream: _Optional[bool] = ..., credit: _Optional[int] = ..., permitted_only: _Optional[bool] = ..., with_total: _Optional[bool] = ..., order_by: _Optional[_Union[RangeOrder, str]] = ..., glob: _Optional[_Union[KeyGlob, _Mapping]] = ..., with_rest: _Optional[bool] = ...) -> None: ...
 
 class RangeResult(_message.Message):
-    __slots__ = ["count", "cursor", "kvs", "more", "revision", "total"]
+    __slots__ = ["count", "cursor", "kvs", "more", "rest", "revision", "total"]
     COUNT_FIELD_NUMBER: _ClassVar[int]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
     KVS_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
+    REST_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
     TOTAL_FIELD_NUMBER: _ClassVar[int]
     count: int
     cursor: bytes
     kvs: _containers.RepeatedCompositeFieldContainer[KeyValue]
     more: bool
+    rest: int
     revision: int
     total: int
-    def __init__(self, kvs: _Optional[_Iterable[_Union[KeyValue, _Mapping]]] = ..., more: _Optional[bool] = ..., cursor: _Optional[bytes] = ..., count: _Optional[int] = ..., revision: _Optional[int] = ..., total: _Optional[int] = ...) -> None: ...
+    def __init__(self, kvs: _Optional[_Iterable[_Union[KeyValue, _Mapping]]] = ..., more: _Optional[bool] = ..., cursor: _Optional[bytes] = ..., count: _Optional[int] = ..., revision: _Optional[int] = ..., total: _Optional[int] = ..., rest: _Optional[int] = ...) -> None: ...
 
 class Rename(_message.Message):
     __slots__ = ["if_absent", "key", "to"]
@@ -3265,12 +3277,14 @@ class Restore(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., content: _Optional[_Union[Content, _Mapping]] = ..., if_absent: _Optional[bool] = ..., ttl_ms: _Optional[int] = ..., until_ms: _Optional[int] = ..., continues: _Optional[bool] = ..., tail: _Optional[bytes] = ...) -> None: ...
 
 class Restored(_message.Message):
-    __slots__ = ["boundary", "now_us"]
+    __slots__ = ["boundary", "now_us", "revision"]
     BOUNDARY_FIELD_NUMBER: _ClassVar[int]
     NOW_US_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
     boundary: int
     now_us: int
-    def __init__(self, now_us: _Optional[int] = ..., boundary: _Optional[int] = ...) -> None: ...
+    revision: int
+    def __init__(self, now_us: _Optional[int] = ..., boundary: _Optional[int] = ..., revision: _Optional[int] = ...) -> None: ...
 
 class RevisionAt(_message.Message):
     __slots__ = ["ago_ms", "unix_ms"]
@@ -3353,8 +3367,9 @@ class ScoreBound(_message.Message):
     def __init__(self, score: _Optional[float] = ..., exclusive: _Optional[bool] = ...) -> None: ...
 
 class Script(_message.Message):
-    __slots__ = ["arguments", "database", "function", "keys", "read_only", "sha1", "text"]
+    __slots__ = ["arguments", "cursors", "database", "function", "keys", "read_only", "sha1", "text"]
     ARGUMENTS_FIELD_NUMBER: _ClassVar[int]
+    CURSORS_FIELD_NUMBER: _ClassVar[int]
     DATABASE_FIELD_NUMBER: _ClassVar[int]
     FUNCTION_FIELD_NUMBER: _ClassVar[int]
     KEYS_FIELD_NUMBER: _ClassVar[int]
@@ -3362,13 +3377,14 @@ class Script(_message.Message):
     SHA1_FIELD_NUMBER: _ClassVar[int]
     TEXT_FIELD_NUMBER: _ClassVar[int]
     arguments: _containers.RepeatedScalarFieldContainer[bytes]
+    cursors: _containers.RepeatedScalarFieldContainer[bytes]
     database: int
     function: bytes
     keys: _containers.RepeatedScalarFieldContainer[bytes]
     read_only: bool
     sha1: bytes
     text: bytes
-    def __init__(self, text: _Optional[bytes] = ..., sha1: _Optional[bytes] = ..., function: _Optional[bytes] = ..., keys: _Optional[_Iterable[bytes]] = ..., arguments: _Optional[_Iterable[bytes]] = ..., read_only: _Optional[bool] = ..., database: _Optional[int] = ...) -> None: ...
+    def __init__(self, text: _Optional[bytes] = ..., sha1: _Optional[bytes] = ..., function: _Optional[bytes] = ..., keys: _Optional[_Iterable[bytes]] = ..., arguments: _Optional[_Iterable[bytes]] = ..., read_only: _Optional[bool] = ..., database: _Optional[int] = ..., cursors: _Optional[_Iterable[bytes]] = ...) -> None: ...
 
 class ScriptExists(_message.Message):
     __slots__ = ["sha1s"]
@@ -3508,16 +3524,18 @@ class SetLen(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., at_revision: _Optional[int] = ...) -> None: ...
 
 class SetMembers(_message.Message):
-    __slots__ = ["at_revision", "cursor", "key", "limit"]
+    __slots__ = ["at_revision", "cursor", "key", "limit", "with_rest"]
     AT_REVISION_FIELD_NUMBER: _ClassVar[int]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
+    WITH_REST_FIELD_NUMBER: _ClassVar[int]
     at_revision: int
     cursor: bytes
     key: bytes
     limit: int
-    def __init__(self, key: _Optional[bytes] = ..., cursor: _Optional[bytes] = ..., limit: _Optional[int] = ..., at_revision: _Optional[int] = ...) -> None: ...
+    with_rest: bool
+    def __init__(self, key: _Optional[bytes] = ..., cursor: _Optional[bytes] = ..., limit: _Optional[int] = ..., at_revision: _Optional[int] = ..., with_rest: _Optional[bool] = ...) -> None: ...
 
 class SetPop(_message.Message):
     __slots__ = ["count", "key"]
@@ -4818,16 +4836,18 @@ class ZSetMember(_message.Message):
     def __init__(self, member: _Optional[bytes] = ..., score: _Optional[float] = ...) -> None: ...
 
 class ZSetMembersResult(_message.Message):
-    __slots__ = ["key", "members", "more", "stored"]
+    __slots__ = ["key", "members", "more", "rest", "stored"]
     KEY_FIELD_NUMBER: _ClassVar[int]
     MEMBERS_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
+    REST_FIELD_NUMBER: _ClassVar[int]
     STORED_FIELD_NUMBER: _ClassVar[int]
     key: bytes
     members: _containers.RepeatedCompositeFieldContainer[ZSetMember]
     more: bool
+    rest: int
     stored: int
-    def __init__(self, members: _Optional[_Iterable[_Union[ZSetMember, _Mapping]]] = ..., more: _Optional[bool] = ..., stored: _Optional[int] = ..., key: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, members: _Optional[_Iterable[_Union[ZSetMember, _Mapping]]] = ..., more: _Optional[bool] = ..., stored: _Optional[int] = ..., key: _Optional[bytes] = ..., rest: _Optional[int] = ...) -> None: ...
 
 class ZSetPop(_message.Message):
     __slots__ = ["block_ms", "count", "greatest", "key", "keys"]
@@ -4854,7 +4874,7 @@ class ZSetRandom(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., count: _Optional[int] = ..., repeats: _Optional[bool] = ...) -> None: ...
 
 class ZSetRange(_message.Message):
-    __slots__ = ["at_revision", "descending", "key", "limit", "offset", "span", "store"]
+    __slots__ = ["at_revision", "descending", "key", "limit", "offset", "span", "store", "with_rest"]
     AT_REVISION_FIELD_NUMBER: _ClassVar[int]
     DESCENDING_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
@@ -4862,6 +4882,7 @@ class ZSetRange(_message.Message):
     OFFSET_FIELD_NUMBER: _ClassVar[int]
     SPAN_FIELD_NUMBER: _ClassVar[int]
     STORE_FIELD_NUMBER: _ClassVar[int]
+    WITH_REST_FIELD_NUMBER: _ClassVar[int]
     at_revision: int
     descending: bool
     key: bytes
@@ -4869,7 +4890,8 @@ class ZSetRange(_message.Message):
     offset: int
     span: ZSetSpan
     store: bytes
-    def __init__(self, key: _Optional[bytes] = ..., span: _Optional[_Union[ZSetSpan, _Mapping]] = ..., descending: _Optional[bool] = ..., offset: _Optional[int] = ..., limit: _Optional[int] = ..., at_revision: _Optional[int] = ..., store: _Optional[bytes] = ...) -> None: ...
+    with_rest: bool
+    def __init__(self, key: _Optional[bytes] = ..., span: _Optional[_Union[ZSetSpan, _Mapping]] = ..., descending: _Optional[bool] = ..., offset: _Optional[int] = ..., limit: _Optional[int] = ..., at_revision: _Optional[int] = ..., store: _Optional[bytes] = ..., with_rest: _Optional[bool] = ...) -> None: ...
 
 class ZSetRank(_message.Message):
     __slots__ = ["at_revision", "descending", "key", "member"]
