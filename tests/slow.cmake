@@ -12,14 +12,14 @@ set_property(TEST
     integration/bench_cloud integration/hot_keys integration/incidents integration/record
     integration/console integration/crash_loop integration/dynamodb_cluster integration/dynamodb_expressions
     integration/dynamodb_http integration/dynamodb_partiql integration/dynamodb_storage integration/dynamodb_users
-    integration/etcd_watch integration/hard_moves integration/http_port integration/inspect integration/keeper_expiry
+    integration/etcd_snapshot_files integration/etcd_watch integration/hard_moves integration/http_port integration/inspect integration/keeper_expiry
     integration/kvctl_config integration/kvctl_files integration/kvctl_lock integration/kvctl_routing
     integration/kvctl_streams integration/kvctl_terminal integration/kvctl_users integration/libkv_released
     integration/lines integration/long_work
     integration/login integration/login_files integration/member_refusals integration/memcached_binary
     integration/move integration/move_newest integration/offsite integration/overload integration/peer_strangers
     integration/peer_tls integration/portable integration/projects integration/quiet_ranges
-    integration/redis_admin integration/redis_expiry
+    integration/redis_admin integration/redis_cursors integration/redis_expiry integration/restored_revisions
     integration/redis_large integration/redis_long_strings integration/redis_newest integration/redis_one_address
     integration/redis_routing integration/redis_script_sizes integration/redis_drain integration/redis_staged integration/redis_semantics integration/redis_topology
     integration/redis_types integration/redis_users integration/rejoin integration/released integration/repair_from_set
