@@ -12,7 +12,8 @@ set_property(TEST
     integration/bench_cloud integration/hot_keys integration/incidents integration/record
     integration/console integration/crash_loop integration/dynamodb_cluster integration/dynamodb_expressions
     integration/dynamodb_http integration/dynamodb_partiql integration/dynamodb_storage integration/dynamodb_users
-    integration/etcd_snapshot_files integration/etcd_watch integration/hard_moves integration/http_port integration/inspect integration/keeper_expiry
+    integration/etcd_script integration/etcd_snapshot integration/etcd_snapshot_files
+    integration/etcd_watch integration/hard_moves integration/http_port integration/inspect integration/keeper_expiry
     integration/kvctl_config integration/kvctl_files integration/kvctl_lock integration/kvctl_routing
     integration/kvctl_streams integration/kvctl_terminal integration/kvctl_users integration/libkv_released
     integration/lines integration/long_work
