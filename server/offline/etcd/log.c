@@ -32,22 +32,22 @@ enum { REQUEST_V2 = 2, REQUEST_LEASE_GRANT = 8, REQUEST_LEASE_REVOKE = 9 };
 static bool is_harmless(uint64_t number)
 {
     static const uint16_t numbers[] = {
-        1,
-        100, /* id, header */
-        3,
-        7,
-        10,
-        11, /* range, compaction, alarm, checkpoint of leases */
-        1012,
-        1013,
-        1102,
-        1106,
-        1107, /* login, and reads of users and roles */
-        1202,
-        1300,
-        1301,
-        1302,
-        9900, /* read of a role; versions and attributes of members */
+        1,    /* ID */
+        100,  /* header */
+        3,    /* range */
+        7,    /* compaction */
+        10,   /* alarm */
+        11,   /* lease_checkpoint */
+        1012, /* authenticate */
+        1013, /* auth_status */
+        1102, /* auth_user_get */
+        1106, /* auth_user_list */
+        1107, /* auth_role_list */
+        1202, /* auth_role_get */
+        1300, /* cluster_version_set */
+        1301, /* cluster_member_attr_set */
+        1302, /* downgrade_info_set */
+        9900, /* downgrade_version_test */
     };
 
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
