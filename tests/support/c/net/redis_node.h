@@ -20,6 +20,12 @@ bool kv_node_limit_tracking(struct kv_node *node, uint64_t n_max)
     return true;
 }
 
+int kv_node_send_note(struct kv_node *node, uint64_t peer_id, struct kv_slice bytes)
+{
+    (void)node, (void)peer_id, (void)bytes;
+    return KV_CLOSED;
+}
+
 uint64_t kv_node_subscriptions_max(void)
 {
     return KV_NODE_SUBSCRIPTIONS_MAX;
