@@ -238,9 +238,10 @@ static void write_instance(struct kv_redis_out *out,
                            struct kv_slice name,
                            const char *role)
 {
+    const bool is_replica = strcmp(role, "slave") == 0;
     char text[ID_BYTES];
 
-    kv_redis_write_map(out, 10);
+    kv_redis_write_map(out, is_replica ? 12 : 10);
     kv_redis_write_string(out, "name");
     kv_redis_write_bulk(out, name);
     write_pair(out, "ip", node->host);
@@ -257,6 +258,11 @@ static void write_instance(struct kv_redis_out *out,
     kv_redis_write_string(out, "quorum");
     kv_redis_write_digits(out, facts->voters / 2 + 1);
     write_pair(out, "master-link-status", node->is_connected ? "ok" : "err");
+    if (is_replica) {
+        write_pair(out, "master-host", master_of(facts)->host);
+        kv_redis_write_string(out, "master-port");
+        kv_redis_write_digits(out, master_of(facts)->port);
+    }
 }
 
 void kv_redis_translate_sentinel_master(struct kv_redis_call *call)

@@ -320,6 +320,8 @@ def test_the_leader_is_the_master_and_a_change_is_published(tmp_path):
                        "the leader is named")
             assert {replica["port"] for replica in admin.sentinel_slaves("shop")} == \
                 {node.ports["redis"] for node in cluster.followers()}
+            assert {(replica["master-host"], replica["master-port"])
+                    for replica in admin.sentinel_slaves("shop")} == {(HOST, former)}
             assert decode(client.call("CLUSTER", "SLOTS"))[0][2][1] == former
             assert b" myself,slave " in client.call("CLUSTER", "NODES")
             name, infos = decode(client.call("SENTINEL", "INFO-CACHE", "shop"))
