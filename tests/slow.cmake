@@ -20,7 +20,8 @@ set_property(TEST
     integration/login integration/login_files integration/member_refusals integration/memcached_binary
     integration/move integration/move_newest integration/offsite integration/overload integration/peer_strangers
     integration/peer_tls integration/portable integration/projects integration/quiet_ranges
-    integration/redis_admin integration/redis_cursors integration/redis_expiry integration/restored_revisions
+    integration/redis_admin integration/redis_cursors integration/redis_expiry integration/redisson
+    integration/restored_revisions
     integration/redis_large integration/redis_long_strings integration/redis_newest integration/redis_one_address
     integration/redis_routing integration/redis_script_sizes integration/redis_drain integration/redis_staged integration/redis_semantics integration/redis_topology
     integration/redis_types integration/redis_users integration/rejoin integration/released integration/repair_from_set

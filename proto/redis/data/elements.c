@@ -65,7 +65,9 @@ Kv__Compare *kv_redis_set_compare(struct kv_redis_call *call, Kv__Txn *txn, Prot
     return &one->compare;
 }
 
-enum { PAGE_ELEMENTS_MIN = 128 };
+/* Redisson's reactive iterators repeat elements if a page ends where Reactor's demand does: after
+ * 256 elements, and each further 192. Pages of 129 never do. */
+enum { PAGE_ELEMENTS_MIN = 129, OLD_PAGE_ELEMENTS_MIN = 128 };
 
 static uint64_t count_of(const struct kv_redis_filter *filter, uint64_t least)
 {
@@ -76,7 +78,10 @@ uint64_t kv_redis_walk_limit(const struct kv_redis_call *call, uint64_t small)
 {
     const struct kv_redis_filter *filter = call->memo;
 
-    return filter->walk.is_first && !kv_redis_is_before(call, KV_SINCE_ONE_CURSOR)
+    if (kv_redis_is_before(call, KV_SINCE_ONE_CURSOR)) {
+        return count_of(filter, OLD_PAGE_ELEMENTS_MIN);
+    }
+    return filter->walk.is_first
                ? count_of(filter, small)
                : kv_redis_walk_page(&filter->walk, count_of(filter, PAGE_ELEMENTS_MIN));
 }

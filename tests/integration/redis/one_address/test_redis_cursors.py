@@ -229,6 +229,18 @@ def test_a_walk_ends_beside_a_faster_writer(clients, walk, way):
     assert steady <= found
 
 
+@pytest.mark.parametrize("walk", WALKS[1:])
+def test_no_page_ends_at_the_demand_of_reactor(clients, walk):
+    """There, a race in Redisson's reactive iterators repeats elements."""
+    fill(clients[0], walk)
+    cursor, page = value(clients[0], *walk, 0, "COUNT", 10)
+    found = set(page) & NAMES
+    while cursor != b"0":
+        assert len(found) % 192 != 256 % 192
+        cursor, page = value(clients[0], *walk, cursor, "COUNT", 10)
+        found |= set(page) & NAMES
+
+
 def test_pages_keep_their_size_beside_a_slower_writer(clients):
     fill(clients[0])
     cursor = b"0"
