@@ -15,7 +15,8 @@ NOT_VALID = "One or more parameter values are not valid. "
 EMPTY = "The AttributeValue for a key attribute cannot contain an empty string value."
 UPDATED = "The update expression attempted to update "
 MISMATCH = "The provided key element does not match the schema"
-OVERFLOW = "Number overflow. Attempting to store a number with magnitude larger than supported range"
+OVERFLOW = ("Number overflow. Attempting to store a number with magnitude larger than supported "
+            "range")
 TOO_DEEP = "Nesting Levels have exceeded supported limits"
 LARGE = "x" * ITEM_BYTES_MAX
 
