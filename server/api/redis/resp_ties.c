@@ -241,9 +241,9 @@ static uint64_t open_tie(struct kv_redis_call *call, uint64_t target_id, const c
     if (!member) {
         return 0;
     }
-    const uint64_t version = status->member_versions[member - status->members];
+    const uint64_t newest = status->member_versions[member - status->members];
 
-    if (client->runs_exec || (version != 0 && version < KV_SINCE_NOTES)) {
+    if (client->runs_exec || (newest != 0 && newest < KV_SINCE_NOTES)) {
         *ret_why = client->runs_exec ? " at this node: send the command outside of MULTI"
                                      : " at this node, and its node is older than 0.13.0";
         return 0;

@@ -123,8 +123,8 @@ void kv_etcd_source_describe(const struct kv_etcd_source *source, FILE *out)
     const struct kv_etcd_key_totals *totals = kv_etcd_keys_totals(state->keys);
     char version[16] = "";
 
-    if (state->minor_version != 0) {
-        kv_format(version, sizeof version, " 3.%u", state->minor_version);
+    if (state->minor_release != 0) {
+        kv_format(version, sizeof version, " 3.%u", state->minor_release);
     }
     (void)fprintf(out,
                   "%s: %s of etcd%s, %s\n"

@@ -97,7 +97,7 @@ static int take_version(struct kv_etcd_state *state, struct kv_slice text, struc
         return 0;
     }
     if (minor >= MINOR_VERSION_MIN && minor <= MINOR_VERSION_MAX) {
-        state->minor_version = minor > state->minor_version ? minor : state->minor_version;
+        state->minor_release = minor > state->minor_release ? minor : state->minor_release;
         return 0;
     }
     kv_quote_name(text, quoted, sizeof quoted);

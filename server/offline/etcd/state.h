@@ -9,7 +9,7 @@
 
 struct kv_etcd_state {
     struct kv_bolt bolt;
-    unsigned minor_version; /* of etcd 3; 0: the cluster had not agreed on one */
+    unsigned minor_release; /* of etcd 3; 0: the cluster had not agreed on one */
     int64_t revision;
     uint64_t applied_index; /* of etcd's log */
     bool has_auth;
