@@ -375,6 +375,7 @@ static void on_signal(uv_signal_t *handle, int number)
     app->stopping = true;
     KV_LOG(INFO, "kvd", "stopping", "signal=%d", number);
     sd_notify(0, "STOPPING=1");
+    kv_server_end_calls(app->server);
     kv_node_stop(app->node);
 }
 

@@ -246,6 +246,7 @@ struct kv_net_thread {
     bool is_loading;         /* thread: it has no node yet (kv_server_start_loading) */
     bool leaving;            /* thread: no new connections, all have had their goodbye */
     uint64_t stopping_ms;    /* thread: when it was told to stop; 0: not yet */
+    atomic_bool ends_calls;  /* core -> thread */
     atomic_bool leave;       /* core -> thread */
     atomic_bool stop;        /* core -> thread */
     atomic_bool is_tick_due; /* core -> thread */

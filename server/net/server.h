@@ -56,6 +56,9 @@ int kv_server_start(struct kv_server *server,
 int kv_server_start_loading(struct kv_server *server,
                             bool is_closed,
                             struct kv_error *ret_error) KV_MUST_CHECK;
+/* The node begins to stop: takes no new connections, and tells the clients of HTTP to go. They need
+ * no leader's address. etcd's client would end its watches if the node refused its next login. */
+void kv_server_end_calls(struct kv_server *server);
 /* The node is stopping: takes no new connections, tells each client to go (to leader_address, ""
  * unknown). What they ask until they have gone still reaches the node. Harmless when repeated. */
 void kv_server_leave(struct kv_server *server, const char *leader_address);

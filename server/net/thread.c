@@ -302,15 +302,37 @@ void kv_net_thread_say_goodbye(struct kv_conn *conn)
                             kv_login_of(conn)->is_stranger ? "" : address);
 }
 
+static void close_ports(struct kv_net_thread *thread)
+{
+    for (unsigned i = 0; i < KV_NET_PORTS; i++) {
+        kv_acceptor_close(&thread->ports[i].acceptor, NULL);
+    }
+}
+
+static void say_goodbye_to_calls(struct kv_conn *conn)
+{
+    if (conn->calls) {
+        kv_net_thread_say_goodbye(conn);
+    }
+}
+
+void kv_server_end_calls(struct kv_server *server)
+{
+    for (unsigned i = 0; i < server->n_threads; i++) {
+        if (server->threads[i].running) {
+            atomic_store(&server->threads[i].ends_calls, true);
+            kv_wakeup_send(&server->threads[i].wake);
+        }
+    }
+}
+
 static void leave(struct kv_net_thread *thread)
 {
     if (thread->leaving) {
         return;
     }
     thread->leaving = true;
-    for (unsigned i = 0; i < KV_NET_PORTS; i++) {
-        kv_acceptor_close(&thread->ports[i].acceptor, NULL);
-    }
+    close_ports(thread);
     for_each(thread, kv_net_thread_say_goodbye);
 }
 
@@ -395,6 +417,9 @@ static void on_wake(void *arg)
     }
     if (atomic_load(&thread->leave) || atomic_load(&thread->stop)) {
         leave(thread);
+    } else if (atomic_exchange(&thread->ends_calls, false)) {
+        close_ports(thread);
+        for_each(thread, say_goodbye_to_calls);
     }
     if (atomic_load(&thread->stop) && thread->stopping_ms == 0) {
         thread->stopping_ms = uv_now(thread->loop);

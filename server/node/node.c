@@ -381,7 +381,8 @@ void kv_node_stop(struct kv_node *node)
         KV_OP_ASKED,    KV_OP_INDEXED,  KV_OP_LATER,         KV_OP_UNREAD,   KV_OP_STREAM,
         KV_OP_TRANSFER, KV_OP_UPGRADE,  KV_OP_MEMBERS,       KV_OP_SNAPSHOT, KV_OP_BACKUP,
         KV_OP_LOG_READ, KV_OP_BEHIND,   KV_OP_NO_CREDIT,     KV_OP_NO_ROOM,  KV_OP_FUTURE,
-        KV_OP_LIVE,     KV_OP_PROGRESS, KV_OP_PROGRESS_HELD, KV_OP_HELD,     KV_OP_QUESTION};
+        KV_OP_LIVE,     KV_OP_PROGRESS, KV_OP_PROGRESS_HELD, KV_OP_HELD,     KV_OP_QUESTION,
+        KV_OP_REPLICAS};
 
     if (node->stopping) {
         return;

@@ -12,9 +12,9 @@ from etcdapi import ETCD
 from kvcluster import ROOT
 
 
-def of_debian(suite):
-    """Unpacks etcd of another Debian. It needs no library that this one lacks."""
-    folder = ROOT / "build" / "newest" / f"etcd-{suite}"
+def of_debian(suite, package="etcd-server", program="etcd"):
+    """Unpacks a program of another Debian. It needs no library that this one lacks."""
+    folder = ROOT / "build" / "newest" / f"{program}-{suite}"
     (folder / "lists" / "partial").mkdir(parents=True, exist_ok=True)
     with open(folder.parent / "lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
@@ -26,11 +26,11 @@ def of_debian(suite):
                    "-oDir::Etc::SourceParts=-", f"-oDir::State::Lists={folder}/lists",
                    f"-oDir::Cache={folder}/lists", "-oDir::State::Status=/dev/null"]
             subprocess.run([*apt, "update"], check=True)
-            subprocess.run([*apt, "download", "etcd-server"], check=True, cwd=folder)
+            subprocess.run([*apt, "download", package], check=True, cwd=folder)
             subprocess.run(["dpkg-deb", "-x", max(folder.glob("*.deb")), folder], check=True)
             shutil.rmtree(folder / "lists")
             (folder / "complete").touch()
-    return folder / "usr" / "bin" / "etcd"
+    return folder / "usr" / "bin" / program
 
 
 # Each returns the server's program.
