@@ -129,6 +129,7 @@ static int read_metas(struct kv_bolt *bolt, struct kv_buf *buf, struct kv_error 
         return status;
     }
     meta = buf->data;
+    bolt->is_copy = kv_get_u64(meta + META_ROOT) == kv_get_u64(meta + META_BYTES + META_ROOT);
     if (kv_get_u64(meta + META_BYTES + META_TRANSACTION) > kv_get_u64(meta + META_TRANSACTION)) {
         meta += META_BYTES;
     }
@@ -203,6 +204,7 @@ int kv_bolt_open(int fd, struct kv_bolt *ret_bolt, struct kv_error *ret_error)
     }
     kv_buf_deinit(&buf);
     if (status == 0) {
+        bolt.is_copy &= (uint64_t)what.st_size / bolt.page_bytes == bolt.n_pages;
         *ret_bolt = bolt;
     }
     return status;

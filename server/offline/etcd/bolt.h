@@ -12,6 +12,7 @@ struct kv_bolt {
     uint64_t n_pages;
     uint64_t root_page;
     bool has_checksum; /* the SHA-256 that ends a snapshot of etcd; it is verified */
+    bool is_copy;      /* it ends with its last page, and has one root in both meta pages */
 };
 
 /* One pair of a bucket. The slices are valid during the call that gets them. */

@@ -97,12 +97,29 @@ static int check_log(const struct kv_etcd_source *source, struct kv_error *ret_e
     return status;
 }
 
+/* A snapshot is a copy of the pages. A member's db can look like one only after a restore. */
+static int check_end(const struct kv_etcd_source *source, struct kv_error *ret_error)
+{
+    const struct kv_bolt *bolt = &source->state.bolt;
+    const char *slash = strrchr(source->path, '/');
+
+    if (bolt->has_checksum || !bolt->is_copy ||
+        strcmp(slash ? slash + 1 : source->path, "db") == 0) {
+        return 0;
+    }
+    return kv_error_set(ret_error,
+                        KV_CORRUPT,
+                        "it is cut off: it is a snapshot without its SHA-256. To restore it "
+                        "unchecked, name the file db");
+}
+
 int kv_etcd_source_check(const struct kv_etcd_source *source, struct kv_error *ret_error)
 {
     const struct kv_etcd_state *state = &source->state;
     struct kv_error error;
-    int status = kv_etcd_state_check_sizes(state, &error);
+    int status = check_end(source, &error);
 
+    status = status ? status : kv_etcd_state_check_sizes(state, &error);
     if (status == 0 && !state->bolt.has_checksum) {
         kv_etcd_state_warn(state,
                            "%s has no checksum, so damage in a key or value goes unnoticed. A file "

@@ -118,6 +118,14 @@ def test_users_get_their_passwords_by_the_named_command(etcd, tmp_path):
         assert "permission denied" in app.error("put one 1")
 
 
+def test_a_snapshot_without_its_checksum_is_cut(etcd, tmp_path):
+    with etcd() as port:
+        snapshot = save(port, tmp_path)
+    snapshot.write_bytes(snapshot.read_bytes()[:-32])
+    assert "a snapshot without its SHA-256" in refusal(snapshot, tmp_path, 5)
+    assert "has no checksum" in kvd("inspect", "snapshot", snapshot.rename(tmp_path / "db")).stderr
+
+
 def test_a_stopped_member_is_restored(etcd, tmp_path):
     with etcd(ends_by=signal.SIGTERM) as port, Etcd(port) as old:
         fill(old)
