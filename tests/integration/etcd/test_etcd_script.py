@@ -14,6 +14,7 @@ import grpc
 import pytest
 
 from certs import Authority
+from etcd_releases import of_debian
 from etcdapi import ETCD, Etcd
 from etcdctl import Etcdctl
 from etcdscript import ENVIRONMENT, SCRIPT, add, found, members_in, wait_for_names
@@ -118,6 +119,49 @@ def test_the_name_of_a_stopped_member_is_in_the_log_and_in_snapshots(tmp_path):
         wait_for_names([first, late], names)
 
 
+@beside_etcd
+def test_a_started_member_need_not_be_in_the_initial_cluster(tmp_path, program):
+    with members_in(tmp_path, 1, program=program) as (member,):
+        found([member])
+        member.stop()
+        member.start_in([member], "new", f"--name renamed --data-dir {member.name}.etcd")
+        member.wait_ready()
+        wait_for_names([member], {member.peer_url: "renamed"})
+
+
+def test_a_watch_with_a_login_outlasts_restarts_of_the_leader(tmp_path):
+    """etcd's client 3.5 logs in for each new stream, and ends its watches if that fails."""
+    etcdctl = of_debian("trixie", "etcd-client", "etcdctl")
+    with members_in(tmp_path, 3) as members, contextlib.ExitStack() as stack:
+        found(members)
+        for words in ["user add root:pw", "user grant-role root root", "auth enable"]:
+            Etcdctl([members[0].port])(words)
+        root = Etcdctl([member.port for member in members], "--user=root:pw")
+        outputs = [tmp_path / f"{member.name}.watch" for member in members]
+        for member, output in zip(members, outputs):
+            watch = subprocess.Popen(
+                [etcdctl, f"--endpoints={member.url}", "--user=root:pw",
+                 f"--dial-timeout={PATIENCE_S}s", "watch", "--rev=1", "a"],
+                stdout=stack.enter_context(output.open("w")), stderr=subprocess.STDOUT)
+            stack.enter_context(watch)
+            stack.callback(watch.kill)
+
+        def all_see(value):
+            texts = [output.read_text() for output in outputs]
+            assert not any("canceled" in text for text in texts), texts
+            return all(f"\n{value}\n" in text for text in texts)
+
+        for turn in range(4):
+            root(f"put a {turn}")
+            wait_until(lambda: all_see(turn), "each watch has the event")
+            statuses = [each["Status"] for each in root.json("endpoint status")]
+            leader = next(member for member, status in zip(members, statuses)
+                          if status["header"]["member_id"] == status["leader"])
+            leader.stop()
+            leader.start_in(members, "new")
+            leader.wait_ready()
+
+
 def test_a_recovered_member_starts_with_its_flags(tmp_path):
     with members_in(tmp_path, 2) as members:
         found(members)
@@ -152,12 +196,17 @@ def test_the_advice_for_the_directory_of_etcd_moves_the_cluster(tmp_path):
 
         for member in members:
             member.program = SCRIPT
-        first.start_in(members, "new", "--data-dir NEW")
+        # In etcd each member restores the snapshot. Here each would be a cluster.
+        others[0].start_in(members, "new", "--data-dir NEW")
+        assert others[0].process.wait(PATIENCE_S) == 1
+        assert f"restore only at {first.name}" in others[0].log.read_text()
+        first.start_in(members, "new", "--data-dir NEW --quota-backend-bytes 100000000")
         for member in others:
             member.start_in(members, "existing")
         for member in members:
             member.wait_ready()
             assert Etcdctl([member.port]).json("get a")["kvs"] == key
+        assert "config set data-limit" in first.log.read_text()
         names = {member.peer_url: member.name for member in members}
         wait_for_names(members, names)
         first.stop()
