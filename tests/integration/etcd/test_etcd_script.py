@@ -381,7 +381,8 @@ def test_the_log_is_json_only_on_request(tmp_path):
         member.wait_ready()
         member.process.terminate()
         assert member.process.wait(PATIENCE_S) == 0
-        lines = [json.loads(line) for line in member.log.read_text().splitlines()]
+        lines = [json.loads(line) for line in member.log.read_text().splitlines()
+                 if "ASan doesn't fully support makecontext" not in line]
         assert "--enable-v2 has no effect" in lines[0]["message"]
         assert "serving" in [line["event"] for line in lines]
 

@@ -43,7 +43,9 @@ def clients(cluster):
 
 
 def value(client, *words):
-    return decode(client.call(*words))
+    answer = client.call(*words)
+    assert not answer.startswith(b"-"), answer
+    return decode(answer)
 
 
 def addition(walk, name):

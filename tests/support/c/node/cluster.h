@@ -99,7 +99,8 @@ struct cluster_request {
     uint64_t sent_ms, done_ms;
     unsigned node; /* 0: the node that had it is gone */
     struct cluster *cluster;
-    struct cluster_request *next; /* of the same node */
+    struct cluster_request *next;  /* of the same node */
+    struct cluster_request **link; /* which points to it */
 };
 /* Sends a copy of the request to a node; deadline 0: 5 s. NULL when the node is down. A node that
  * crashes leaves it undone for ever (done stays false, node becomes 0). */

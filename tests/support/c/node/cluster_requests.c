@@ -196,6 +196,10 @@ submit(struct cluster *cluster, unsigned id, struct kv_slice bytes, bool is_prog
     KV_ASSERT(request);
     request->cluster = cluster;
     request->next = node->requests;
+    request->link = &node->requests;
+    if (request->next) {
+        request->next->link = &request->next;
+    }
     node->requests = request;
     request->bytes = malloc(bytes.size + 1);
     KV_ASSERT(request->bytes);
@@ -303,12 +307,10 @@ void cluster_request_free(struct cluster_request *request)
     }
     KV_ASSERT(request->done || request->node == 0);
     if (request->node != 0) {
-        struct cluster_request **link = &request->cluster->nodes[request->node].requests;
-
-        while (*link != request) {
-            link = &(*link)->next;
+        *request->link = request->next;
+        if (request->next) {
+            request->next->link = request->link;
         }
-        *link = request->next;
     }
     for (size_t i = 0; i < request->n_items; i++) {
         kv__stream_item__free_unpacked(request->items[i], NULL);
