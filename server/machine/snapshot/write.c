@@ -609,7 +609,7 @@ int kv_machine_view_read(struct kv_machine_view *view, struct kv_buf *buf, size_
 {
     size_t hashed = buf->size;
     bool any = false;
-    struct item item;
+    struct item item = {};
     int status = 0;
 
     while (view->step != STEP_DONE) {
