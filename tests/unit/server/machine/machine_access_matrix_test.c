@@ -463,6 +463,8 @@ static bool is_data(const char *path)
         ".value",
         ".if_value",
         ".cursor",
+        "script.cursors",
+        "script_read.cursors",
         ".slots",
         ".field",
         ".fields",
