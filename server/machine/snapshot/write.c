@@ -410,8 +410,7 @@ static bool next_item(struct kv_machine_view *view, struct item *item)
     item->type = 0;
     item->fixed_size = 0;
     item->life_size = 0;
-    item->key = kv_slice_of(NULL, 0);
-    item->value = kv_slice_of(NULL, 0);
+    item->key = item->value = kv_slice_of(NULL, 0);
     switch (view->step) {
     case STEP_HEAD:
         return head_item(view, item);
