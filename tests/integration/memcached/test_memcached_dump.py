@@ -145,3 +145,13 @@ def test_a_dump_waits_for_its_reader(node, client):
         assert client.call(store(b"late", b"")) == STORED
         found = [line.split()[0] for line in iter(slow.read, END)]
     assert found == [b"key=" + key for key in [*keys, b"last", b"late"]]
+
+
+def test_a_piece_may_end_at_the_longest_key(node, client):
+    """Other protocols have longer keys than Memcached."""
+    client.talk(store(b"a", b"") + store(b"c", b""))
+    longest = b"memcached/b".ljust(32776, b"\xff")
+    done(node.admin().put(longest, b"no item"))
+    assert listed(client, b"stats cachedump 1 2\r\n") == [
+        b"ITEM a [0 b; 0 s]\r\n", b"ITEM c [0 b; 0 s]\r\n"]
+    assert client.talk(b"flush_all\r\nget a c\r\n") == b"OK\r\n" + END

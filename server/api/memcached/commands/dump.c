@@ -23,7 +23,7 @@ struct kv_memcached_dump {
     /* Of the reply, for the next piece. */
     uint64_t n_lines;
     size_t cursor_bytes;
-    uint8_t cursor[KV_KEY_BYTES_MAX];
+    uint8_t cursor[KV_LONG_KEY_BYTES_MAX]; /* other protocols may write under the prefix */
 };
 
 static const char *last_line(enum form form)
