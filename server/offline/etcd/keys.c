@@ -11,14 +11,16 @@
 enum {
     REVISION_BYTES = 17,
     TOMBSTONE_MARK = 't',
+    INLINE_BYTES_MAX = 64,              /* of a value in the index: a read costs more than a copy */
     PACK_GROWTH_BYTES_MIN = 4 * KV_MIB, /* of the index, between two passes that pack it */
 };
 
 /* The fields of mvccpb.KeyValue. */
 enum { KEY = 1, CREATE_REVISION, MOD_REVISION, VERSION, VALUE, LEASE };
 
-/* The value of a key in the index: these numbers as varints. */
-enum { PLACE_OFFSET, PLACE_BYTES, PLACE_VALUE_BYTES, PLACE_LEASE, PLACE_NUMBERS };
+/* An entry of the index has its key's revisions and version. Its value has these numbers as
+ * varints. A small value follows the first two; a larger one stays in the file, with its change. */
+enum { PLACE_VALUE_BYTES, PLACE_LEASE, PLACE_OFFSET, PLACE_BYTES, PLACE_NUMBERS };
 
 struct kv_etcd_keys {
     const struct kv_bolt *bolt;
@@ -80,38 +82,53 @@ static void pack(struct kv_etcd_keys *keys)
         keys->slabs.used_bytes + kv_max_u64(PACK_GROWTH_BYTES_MIN, keys->slabs.used_bytes / 2);
 }
 
-static struct kv_record *
-new_entry(struct kv_etcd_keys *keys, struct kv_slice name, const uint64_t place[PLACE_NUMBERS])
+static bool is_inline(const uint64_t place[PLACE_NUMBERS])
 {
-    uint8_t bytes[PLACE_NUMBERS * KV_VARINT_BYTES_MAX];
+    return place[PLACE_VALUE_BYTES] <= INLINE_BYTES_MAX;
+}
+
+static struct kv_record *new_entry(struct kv_etcd_keys *keys,
+                                   struct kv_slice name,
+                                   const struct kv_bolt_item *item,
+                                   const struct kv_wire_field *fields)
+{
+    const struct kv_slice value = fields[VALUE].bytes;
+    const uint64_t place[] = {value.size, fields[LEASE].value, item->offset, item->value.size};
+    uint8_t bytes[PLACE_NUMBERS * KV_VARINT_BYTES_MAX + INLINE_BYTES_MAX];
     uint8_t *end = bytes;
     struct kv_record *entry;
 
-    for (size_t i = 0; i < PLACE_NUMBERS; i++) {
+    for (size_t i = 0; i < (is_inline(place) ? PLACE_OFFSET : PLACE_NUMBERS); i++) {
         end = kv_varint_put(end, place[i]);
+    }
+    if (is_inline(place) && value.size > 0) {
+        memcpy(end, value.data, value.size);
+        end += value.size;
     }
     entry = kv_record_new(&keys->slabs, name, (size_t)(end - bytes));
     entry->type = KV_MACHINE_TYPE_STRING;
-    entry->mod_revision = entry->create_revision = entry->version = 1;
+    entry->create_revision = (int64_t)fields[CREATE_REVISION].value;
+    entry->mod_revision = (int64_t)fields[MOD_REVISION].value;
+    entry->version = fields[VERSION].value & KV_VERSION_MAX;
     memcpy(entry->bytes + name.size, bytes, entry->value_size);
     return entry;
 }
 
-/* Returns the entry at the cursor, valid until the next call; nullptr after the last. */
-static const struct kv_record *take_entry(struct kv_etcd_keys *keys,
-                                          uint64_t ret_place[PLACE_NUMBERS])
+/* Returns the entry at the cursor, valid until the next call; nullptr after the last. ret_value:
+ * empty if the value is in the file. */
+static const struct kv_record *
+take_entry(struct kv_etcd_keys *keys, uint64_t ret_place[PLACE_NUMBERS], struct kv_slice *ret_value)
 {
     const struct kv_record *entry;
-    struct kv_slice rest;
 
     kv_copies_reset(&keys->copies);
     entry = kv_tree_cursor_get(&keys->cursor);
     if (!entry) {
         return nullptr;
     }
-    rest = kv_record_value(entry);
-    for (size_t i = 0; i < PLACE_NUMBERS; i++) {
-        (void)kv_varint_take(&rest, &ret_place[i]);
+    *ret_value = kv_record_value(entry);
+    for (size_t i = 0; i < PLACE_OFFSET || (i < PLACE_NUMBERS && !is_inline(ret_place)); i++) {
+        (void)kv_varint_take(ret_value, &ret_place[i]);
     }
     kv_tree_next(&keys->cursor);
     return entry;
@@ -148,10 +165,8 @@ static int apply_change(void *arg, const struct kv_bolt_item *item, struct kv_er
     if (deletes) {
         kv_record_free(&keys->slabs, kv_tree_remove(&keys->index, name));
     } else {
-        const uint64_t place[] = {
-            item->offset, item->value.size, fields[VALUE].bytes.size, fields[LEASE].value};
-
-        kv_record_free(&keys->slabs, kv_tree_put(&keys->index, new_entry(keys, name, place)));
+        kv_record_free(&keys->slabs,
+                       kv_tree_put(&keys->index, new_entry(keys, name, item, fields)));
     }
     keys->totals.changes++;
     kv_copies_reset(&keys->copies);
@@ -178,9 +193,10 @@ static void count_keys(struct kv_etcd_keys *keys)
     struct kv_etcd_key_totals *totals = &keys->totals;
     uint64_t place[PLACE_NUMBERS] = {};
     const struct kv_record *entry;
+    struct kv_slice value;
 
     kv_tree_seek_first(&keys->index, &keys->cursor);
-    while ((entry = take_entry(keys, place))) {
+    while ((entry = take_entry(keys, place, &value))) {
         const struct kv_slice key = kv_record_key(entry);
         const uint64_t value_bytes = place[PLACE_VALUE_BYTES];
 
@@ -244,37 +260,34 @@ const struct kv_etcd_key_totals *kv_etcd_keys_totals(const struct kv_etcd_keys *
 
 /* ---------------------------------------------------------------- the records */
 
-static struct kv_record *new_record(struct kv_etcd_keys *keys, const struct kv_wire_field *fields)
+static struct kv_record *new_record(struct kv_etcd_keys *keys,
+                                    const struct kv_record *entry,
+                                    struct kv_slice value,
+                                    uint64_t lease_id)
 {
-    const struct kv_slice key = fields[KEY].bytes, value = fields[VALUE].bytes;
-    const struct kv_life life = {
-        .lease_id = has_lease(keys, fields[LEASE].value) ? (int64_t)fields[LEASE].value : 0};
+    const struct kv_slice key = kv_record_key(entry);
+    const struct kv_life life = {.lease_id = has_lease(keys, lease_id) ? (int64_t)lease_id : 0};
     struct kv_record *record = kv_record_new_living(&keys->slabs, key, value.size, &life);
 
     record->type = KV_MACHINE_TYPE_STRING;
-    record->create_revision = (int64_t)fields[CREATE_REVISION].value;
-    record->mod_revision = (int64_t)fields[MOD_REVISION].value;
-    record->version = fields[VERSION].value & KV_VERSION_MAX;
+    record->create_revision = entry->create_revision;
+    record->mod_revision = entry->mod_revision;
+    record->version = entry->version;
     if (value.size > 0) {
         memcpy(record->bytes + key.size, value.data, value.size);
     }
     return record;
 }
 
-int kv_etcd_keys_next(struct kv_etcd_keys *keys,
-                      const struct kv_record **ret_record,
+static int read_value(struct kv_etcd_keys *keys,
+                      const struct kv_record *entry,
+                      const uint64_t place[PLACE_NUMBERS],
+                      struct kv_slice *ret_value,
                       struct kv_error *ret_error)
 {
-    uint64_t place[PLACE_NUMBERS] = {};
-    const struct kv_record *entry = take_entry(keys, place);
     struct kv_etcd_message change;
     int status;
 
-    kv_record_free(&keys->slabs, keys->record);
-    *ret_record = keys->record = nullptr;
-    if (!entry) {
-        return 0;
-    }
     kv_buf_clear(&keys->scratch);
     status = kv_bolt_read(
         keys->bolt->fd, place[PLACE_OFFSET], place[PLACE_BYTES], &keys->scratch, ret_error);
@@ -286,6 +299,27 @@ int kv_etcd_keys_next(struct kv_etcd_keys *keys,
         change.fields[VALUE].bytes.size != place[PLACE_VALUE_BYTES]) {
         return kv_error_set(ret_error, KV_CORRUPT, "it has changed during the restore");
     }
-    *ret_record = keys->record = new_record(keys, change.fields);
+    *ret_value = change.fields[VALUE].bytes;
     return 0;
+}
+
+int kv_etcd_keys_next(struct kv_etcd_keys *keys,
+                      const struct kv_record **ret_record,
+                      struct kv_error *ret_error)
+{
+    uint64_t place[PLACE_NUMBERS] = {};
+    struct kv_slice value;
+    const struct kv_record *entry = take_entry(keys, place, &value);
+    int status;
+
+    kv_record_free(&keys->slabs, keys->record);
+    *ret_record = keys->record = nullptr;
+    if (!entry) {
+        return 0;
+    }
+    status = is_inline(place) ? 0 : read_value(keys, entry, place, &value, ret_error);
+    if (status == 0) {
+        *ret_record = keys->record = new_record(keys, entry, value, place[PLACE_LEASE]);
+    }
+    return status;
 }

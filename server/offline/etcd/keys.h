@@ -1,5 +1,5 @@
 /* The live keys of etcd's bucket "key", which has each change by its revision. An index in memory
- * orders the keys. Their values stay in the file. */
+ * orders the keys. All but the smallest values stay in the file. */
 #ifndef KV_OFFLINE_ETCD_KEYS_H
 #define KV_OFFLINE_ETCD_KEYS_H
 

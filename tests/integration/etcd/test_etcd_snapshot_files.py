@@ -75,18 +75,21 @@ def test_the_settings_are_those_of_a_new_cluster(tmp_path, tmp_path_factory):
 
 
 def test_keys_that_change_after_the_index_is_packed(tmp_path):
+    """Values are on both sides of the size up to which the index has them."""
     draw, live, changes = random.Random(1), {}, []
-    for number in range(2, 60_000):
+    for number in range(10**13, 10**13 + 60_000):
         key = b"%0100d" % draw.randrange(50_000)
         if key in live and number % 2:
             changes.append(delete(number, key))
             del live[key]
         else:
-            changes.append(put(number, key))
-            live[key] = number
-    with restored(written(tmp_path, snapshot(key=changes)), tmp_path) as node:
-        with node.connect(Etcd) as new:
-            assert {each.key: each.mod_revision for each in all_keys(new)} == live
+            live[key] = (draw.randbytes(draw.randrange(130)), draw.randint(1, number),
+                         draw.randint(1, 10**6), draw.choice([0, 9]), number)
+            changes.append(put(number, key, *live[key][:4]))
+    data = snapshot(key=changes, lease=[lease(9, 600)])
+    with restored(written(tmp_path, data), tmp_path) as node, node.connect(Etcd) as new:
+        assert {each.key: (each.value, each.create_revision, each.version, each.lease,
+                           each.mod_revision) for each in all_keys(new)} == live
 
 
 def test_each_user_and_permission_that_is_lost_is_named(tmp_path):
