@@ -436,6 +436,12 @@ static void fail_unserved(struct kv_node *node, struct kv_op *op)
     }
 }
 
+/* After an election the entry may be another leader's. */
+static bool is_committed(const struct kv_node *node, const struct kv_op *op)
+{
+    return op->state == KV_OP_PROPOSED && op->index <= node->replica_status.commit_index;
+}
+
 /* Says what is known of an op whose time is over, or whose client has gone. */
 static void give_up(struct kv_node *node, struct kv_op *op)
 {
@@ -449,7 +455,9 @@ static void give_up(struct kv_node *node, struct kv_op *op)
         kv_node_fail(node,
                      op,
                      KV_DEADLINE,
-                     "no majority has confirmed the write in time; it may still be done");
+                     "%s; it may still be done",
+                     is_committed(node, op) ? "the node has not applied the write in time"
+                                            : "no majority has confirmed the write in time");
         return;
     case KV_OP_WAITING:
         kv_node_fail(node, op, KV_DEADLINE, "the pop still waits; it may yet be done");
@@ -691,13 +699,15 @@ void kv_node_extend_deadline(struct kv_op *op)
     }
 }
 
-/* The leader does not give up a write that it is applying. A follower infers that from a command
- * that it applies itself. */
+/* A committed write only waits for the long commands before it, so it gets more time. A follower
+ * infers that from a command that it applies itself. The follower enforces the deadline of its own
+ * client, so the leader extends each forwarded write. */
 static void await_long_write(const struct kv_node *node, struct kv_op *op, uint64_t now_ns)
 {
-    if (now_ns >= op->deadline_ns && op->is_patient && !op->is_extended && node->paused_ns != 0 &&
+    if (now_ns >= op->deadline_ns && (op->is_patient || op->remote) && !op->is_extended &&
+        (op->state == KV_OP_FORWARDED || is_committed(node, op)) && node->paused_ns != 0 &&
         now_ns < node->paused_ns + KV_DEADLINE_DEFAULT_MS * UINT64_C(1000000)) {
-        /* unreached: only Redis and Memcached clients are patient, see test_redis_memory_limits */
+        /* unreached: commands seldom take so long, see node_pause_test */
         op->is_extended = true;
         op->deadline_ns += LONG_WRITE_MS * UINT64_C(1000000);
     }
@@ -724,9 +734,7 @@ void kv_node_expire(struct kv_node *node)
         while (op) {
             struct kv_op *next = op->next;
 
-            if (state == KV_OP_FORWARDED) {
-                await_long_write(node, op, now_ns);
-            }
+            await_long_write(node, op, now_ns);
             if (now_ns >= op->deadline_ns && !(op->is_patient && state == KV_OP_UNREAD) &&
                 !is_in_use(node, op)) {
                 give_up(node, op);

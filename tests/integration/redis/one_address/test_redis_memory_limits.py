@@ -193,6 +193,7 @@ def test_an_endless_script_ends_by_its_steps(client, body):
 
 
 def test_a_follower_awaits_a_script_that_runs_beyond_the_deadline(tmp_path):
+    """And the write after it, which is committed by then."""
     with Cluster(tmp_path, options=[WITH_REDIS]) as cluster:
         setting = kv.ConfigSet(name="script-steps", value=2_000_000_000)
         assert cluster.leader().call(config_set=setting).code == kv.OK
@@ -200,7 +201,8 @@ def test_a_follower_awaits_a_script_that_runs_beyond_the_deadline(tmp_path):
             n, seconds = 20_000_000, 0
             while seconds < 5.5 and n < 2_000_000_000:
                 began = time.monotonic()
-                assert client.call("EVAL", f"for i = 1, {n} do end return 1", 0) == b":1\r\n"
+                script = ("EVAL", f"for i = 1, {n} do end return 1", 0)
+                assert ask(client, [script, ("SET", "k", n)]) == [b":1\r\n", OK]
                 seconds = time.monotonic() - began
                 n = int(n * 6.5 / seconds)
 

@@ -111,6 +111,61 @@ static void a_running_write_outlives_its_cancel_and_deadline(void **state)
     assert_int_equal(cluster_await(cluster, large, 5000), KV__CODE__OK);
 }
 
+static bool has_committed_write(struct cluster *all, void *arg)
+{
+    const struct kv_node *node = cluster_node(all, leader);
+    const struct kv_op *op = node->lists[KV_OP_PROPOSED].last;
+
+    (void)arg;
+    return op != &large->op && op->index <= node->replica_status.commit_index;
+}
+
+/* Lets the leader's deadline pass for a write of this node, committed behind the large one. */
+static struct cluster_request *expire_behind_large(unsigned from, bool is_patient)
+{
+    struct kv_node *node = cluster_node(cluster, leader);
+    struct cluster_request *put;
+
+    node->options.apply_pause_steps = 1;
+    begin_large(call_put(&arena, "last", ""));
+    put = cluster_put(cluster, from, "other", "");
+    put->op.is_patient = is_patient;
+    assert_true(cluster_run_until(cluster, has_committed_write, NULL, 5000));
+    assert_true(kv_node_is_paused(node));
+    node->lists[KV_OP_PROPOSED].last->deadline_ns = kv_node_now_ns(node);
+    node->earliest_deadline_ns = node->expire_ms = 0;
+    return put;
+}
+
+static void a_committed_write_of_a_patient_client_outlives_its_deadline(void **state)
+{
+    struct cluster_request *put = expire_behind_large(leader, true);
+
+    (void)state;
+    assert_int_equal(cluster_await(cluster, put, 5000), KV__CODE__OK);
+    cluster_request_free(put);
+}
+
+static void a_committed_write_of_a_follower_outlives_the_leaders_deadline(void **state)
+{
+    struct cluster_request *put = expire_behind_large(leader % NODES + 1, true);
+
+    (void)state;
+    assert_int_equal(cluster_await(cluster, put, 5000), KV__CODE__OK);
+    cluster_request_free(put);
+}
+
+static void a_committed_write_keeps_the_deadline_of_its_client(void **state)
+{
+    struct cluster_request *put = expire_behind_large(leader, false);
+
+    (void)state;
+    assert_int_equal(cluster_await(cluster, put, 5000), KV__CODE__DEADLINE);
+    assert_non_null(strstr(put->reply->message, "has not applied the write"));
+    assert_int_equal(cluster_await(cluster, large, 5000), KV__CODE__OK);
+    cluster_request_free(put);
+}
+
 static void a_crash_in_a_pause_loses_nothing(void **state)
 {
     (void)state;
@@ -187,6 +242,12 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_node_answers_and_proposes_meanwhile, set_up, tear_down),
         cmocka_unit_test_setup_teardown(
             a_running_write_outlives_its_cancel_and_deadline, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(
+            a_committed_write_of_a_patient_client_outlives_its_deadline, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(
+            a_committed_write_of_a_follower_outlives_the_leaders_deadline, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(
+            a_committed_write_keeps_the_deadline_of_its_client, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_crash_in_a_pause_loses_nothing, set_up, tear_down),
         cmocka_unit_test_setup_teardown(
             a_node_that_became_unfit_gives_no_result, set_up, tear_down),
