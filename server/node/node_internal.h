@@ -508,6 +508,8 @@ bool kv_node_memory_turn(struct kv_node *node);
 /* Between two commands, after a long entry: frees or packs a little if the next write might not fit
  * the memory. True: that write waits for another turn. */
 bool kv_node_makes_room(struct kv_node *node);
+/* Tells whether a view has just ended, and much that was written under it is still unpacked. */
+bool kv_node_packing_is_behind(const struct kv_node *node);
 /* A part of each turn (node_packing.c). True: the next turn has more to do. */
 bool kv_node_packing_turn(struct kv_node *node);
 /* Returns the memory that the store should stay within: its share at most. */

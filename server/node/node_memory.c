@@ -32,6 +32,8 @@ void kv_node_warn_of_size(uint64_t bytes, bool *has_warned)
 
 /* Packing catches up within this time after a view. */
 enum { UNPACKED_MS = 10000 };
+/* For so long after a view, packing comes before the next snapshot. */
+enum { CATCH_UP_MS = 3000 };
 
 /* What is written under a view stays unpacked until that ends. Like pinned memory it passes, so it
  * is no reason to refuse writes or to evict. */
@@ -51,6 +53,14 @@ static void note_unpacked(struct kv_node *node, const struct kv_machine_memory *
         return;
     }
     memory->unpacked_bytes = unpacked > 0 ? (uint64_t)unpacked : 0;
+}
+
+bool kv_node_packing_is_behind(const struct kv_node *node)
+{
+    return node->memory.unpacked_bytes > kv_node_store_target(node) / 8 &&
+           kv_node_now_ns(node) / 1000000 + UNPACKED_MS <
+               node->memory.unpacked_until_ms + CATCH_UP_MS &&
+           kv_machine_pack(node->machine, 0);
 }
 
 /* ---------------------------------------------------------------- memory-room and data-room */

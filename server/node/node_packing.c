@@ -107,14 +107,16 @@ bool kv_node_packing_turn(struct kv_node *node)
     if (n_new > 0 || node->n_ops > 0 || packing->wake_ms == 0) {
         packing->quiet_ms = now_ms + QUIET_MS;
     }
-    if (now_ms >= packing->quiet_ms || now_ms >= packing->step_ms) {
+    const bool is_steady = now_ms >= packing->quiet_ms || kv_node_packing_is_behind(node);
+
+    if (is_steady || now_ms >= packing->step_ms) {
         packing->step_ms = now_ms + BUSY_STEP_MS;
-        work += now_ms < packing->quiet_ms && is_hot(packing, memory.bytes, now_ms) ? 0 : STEP_WORK;
+        work += !is_steady && is_hot(packing, memory.bytes, now_ms) ? 0 : STEP_WORK;
     }
     packing->wake_ms = packing->step_ms;
     if (work > 0) {
         pack_or_free(node->machine, &memory, work);
         kv_node_spent(node, "reclaim");
     }
-    return now_ms >= packing->quiet_ms;
+    return is_steady;
 }

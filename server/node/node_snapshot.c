@@ -189,6 +189,11 @@ void *kv_node_snapshot_begin(void *arg)
     struct kv_node *node = arg;
     struct kv_replica_status status;
 
+    /* Nothing is packed under a view, so snapshots without a gap would leave all records loose. */
+    if (kv_node_packing_is_behind(node)) {
+        /* unreached: the simulator's stores are too small, see test_sizes */
+        return NULL;
+    }
     kv_replica_status(node->replica, &status);
     node->saved.revision = kv_node_saved_revision(node, status.snapshots_taken);
     node->saved.next_revision = kv_machine_revision(node->machine);

@@ -235,6 +235,24 @@ static void a_write_waits_for_packing_three_seconds_at_most(void **state)
     assert_true(kv_machine_pack(node->machine, 0));
 }
 
+static void a_snapshot_waits_for_packing_three_seconds_at_most(void **state)
+{
+    struct kv_node *node = write_loose_records();
+    void *snapshot;
+
+    (void)state;
+    kv_budget_set_limit(1024 * KV_MIB);
+    node->memory.unpacked_until_ms = kv_node_now_ns(node) / 1000000 + 10000;
+    node->memory.unpacked_bytes = kv_node_store_target(node) / 8;
+    assert_false(kv_node_packing_is_behind(node));
+    node->memory.unpacked_bytes++;
+    assert_null(kv_node_snapshot_begin(node));
+    node->memory.unpacked_until_ms -= 3000;
+    snapshot = kv_node_snapshot_begin(node);
+    assert_non_null(snapshot);
+    kv_node_snapshot_close(node, snapshot);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -257,6 +275,8 @@ int main(void)
             a_write_that_might_not_fit_waits_for_packing, set_up, tear_down),
         cmocka_unit_test_setup_teardown(
             a_write_waits_for_packing_three_seconds_at_most, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(
+            a_snapshot_waits_for_packing_three_seconds_at_most, set_up, tear_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
