@@ -79,7 +79,7 @@ ROWS = {
         "keys of WATCH": "large: watch",
         "reply of a read, except KEYS, strings, or one collection": "large: whole reply",
         "the wait of a write for its turn, also in a pipeline": OF_TIME,
-        "a follower's wait for a script or MULTI that is running": OF_TIME,
+        "the wait of a committed write for long scripts or MULTIs": OF_TIME,
         "reply of a write, also of a MULTI or script": "large: reply",
         "elements that one command touches": "lowered: work-limit",
         "memory of one write": "large: memory",
