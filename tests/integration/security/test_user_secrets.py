@@ -13,7 +13,7 @@ import released
 import released_build
 import shards_kvctl
 from aws_clients import boto
-from kvcluster import KVD, WITH_REDIS, Cluster, kv, run_kvctl, wait_until
+from kvcluster import KVD, STEADY_LEADER, WITH_REDIS, Cluster, kv, run_kvctl, wait_until
 from pythoncase import kvd
 from shards import Shards
 from users import ROOT_PASSWORD, add_user, cluster_with_users, memory_of, ok, who
@@ -72,14 +72,17 @@ def test_the_same_password_at_any_node_ends_no_login(cluster, root):
     assert who(client) == name
 
 
-def test_a_dry_run_writes_nothing(cluster, root):
-    add_user(root, "dry", password=b"pw")
-    index = ok(root.call(status=kv.Status())).status.commit_index
-    both = [kv.Password(plain=b"pw"), kv.Password(plain=b"next")]
-    change = kv.UserSet(name="dry", no_password=True, add_passwords=both, dry_run=True)
-    result = ok(root.call(user_set=change)).user_set
-    assert result == kv.UserSetResult(changed=True, passwords_added=1, passwords_kept=1)
-    assert ok(root.call(status=kv.Status())).status.commit_index == index
+def test_a_dry_run_writes_nothing(tmp_path):
+    """The shared cluster has sessions of Redis clients, so it logs the time each second."""
+    with cluster_with_users(tmp_path, 3, [STEADY_LEADER]) as cluster:
+        root = cluster.leader().user("root", ROOT_PASSWORD)
+        add_user(root, "dry", password=b"pw")
+        index = ok(root.call(status=kv.Status())).status.commit_index
+        both = [kv.Password(plain=b"pw"), kv.Password(plain=b"next")]
+        change = kv.UserSet(name="dry", no_password=True, add_passwords=both, dry_run=True)
+        result = ok(root.call(user_set=change)).user_set
+        assert result == kv.UserSetResult(changed=True, passwords_added=1, passwords_kept=1)
+        assert ok(root.call(status=kv.Status())).status.commit_index == index
 
 
 def test_a_dry_run_in_python_keeps_the_own_password(cluster, root):
