@@ -1,11 +1,13 @@
 """`kvd restore` and `kvd inspect` read the snapshots and data directories of real etcds."""
 
 import contextlib
+import json
 import random
 import re
 import shutil
 import signal
 import subprocess
+import urllib.request
 
 import pytest
 
@@ -13,7 +15,7 @@ from etcd_releases import RELEASES
 from etcd_restore import all_keys, kvd, refusal, restored, save
 from etcdapi import Etcd, etcd_server, prefix_end
 from etcdctl import ETCDCTL, Etcdctl
-from kvcluster import KVCTL, MIB, PATIENCE_S, kv, wait_until
+from kvcluster import HOST, KVCTL, MIB, PATIENCE_S, kv, wait_until
 
 FAST = "--heartbeat-interval=10", "--election-timeout=100", "--bcrypt-cost=4"
 
@@ -49,12 +51,19 @@ def leases_of(client):
     return {lease.ID: (lease.grantedTTL, sorted(lease.keys)) for lease in found}
 
 
+def cluster_version(port):
+    """A new etcd may serve requests for some seconds before it has one."""
+    with urllib.request.urlopen(f"http://{HOST}:{port}/version", timeout=PATIENCE_S) as answer:
+        return json.load(answer)["etcdcluster"]
+
+
 def test_keys_and_leases_equal_those_of_etcd(etcd, tmp_path):
     with etcd() as port, Etcd(port) as old:
         fill(old)
+        version = old.Status().version[:3]
+        wait_until(lambda: cluster_version(port).startswith(version), "etcd stores its version")
         snapshot, keys, leases = save(port, tmp_path), all_keys(old), leases_of(old)
         later = [old.Put(key=b"later").header.revision for _ in range(3)]
-        version = old.Status().version[:3]
     description = kvd("inspect", "snapshot", snapshot).stdout
     assert f"a snapshot of etcd {version}, its SHA-256 matches" in description
     assert f"revision {later[0] - 1}," in description and f"keys: {len(keys)} of" in description
