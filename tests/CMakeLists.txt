@@ -274,7 +274,7 @@ add_executable(sockets_bench bench/programs/sockets_bench.c)
 target_link_libraries(sockets_bench PRIVATE kvcommon Threads::Threads)
 add_executable(steady_load bench/programs/steady_load.c)
 target_link_libraries(steady_load PRIVATE kv PkgConfig::UV)
-foreach(program floor_server delay_relay) # for tests/lint; bench/cloud compiles them itself
+foreach(program floor_server delay_relay cache_load) # for tests/lint; the benchmarks compile them
     add_library(${program} OBJECT EXCLUDE_FROM_ALL bench/programs/${program}.c)
     target_link_libraries(${program} PRIVATE kv_flags)
 endforeach()

@@ -10,8 +10,8 @@ import subprocess
 import time
 from typing import Callable
 
-import chart
 import rig
+from report import chart
 
 OPERATIONS = ("put", "get")
 KEYS = 10000

@@ -17,7 +17,7 @@ from ports import free_ports
 from relay import DelayingRelay
 
 sys.path.append(str(ROOT / "tests" / "bench"))
-chart, curves, rig = map(importlib.import_module, ("chart", "curves", "rig"))
+chart, curves, rig = map(importlib.import_module, ("report.chart", "curves", "rig"))
 
 RECORDED = json.loads(rig.PAGE.with_suffix(".json").read_text())["curves"]["points"]
 SVG = "{http://www.w3.org/2000/svg}"

@@ -10,7 +10,7 @@ import pytest
 from kvcluster import ROOT
 
 sys.path.append(str(ROOT / "tests" / "bench"))
-pages = importlib.import_module("pages")
+pages = importlib.import_module("report.pages")
 
 REPORT = """Measured at commit 1234abcd.
 
