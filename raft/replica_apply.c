@@ -179,7 +179,8 @@ static uint64_t delivered_index(const struct kv_replica *r, uint64_t index)
     return index;
 }
 
-/* The last entries of an idle cluster, which a new leader may have to send. */
+/* The last entries of an idle cluster, which a new leader may have to send. A single member needs
+ * no more either. */
 enum { IDLE_CACHE_BYTES = 64 * KV_KIB };
 
 static void trim_cache(struct kv_replica *r)
@@ -187,7 +188,9 @@ static void trim_cache(struct kv_replica *r)
     /* What is committed while applying is held is read back from the log. */
     const uint64_t done = is_held(r) ? raft_commit_index(&r->raft) : r->applied_index;
     const uint64_t keep_behind = done < r->raft.last_stored ? done : r->raft.last_stored;
-    const size_t min_bytes = kv_budget_is_idle() ? IDLE_CACHE_BYTES : KV_ENTRY_CACHE_BYTES_MIN;
+    const size_t min_bytes = kv_budget_is_idle() || r->raft.configuration.n == 1
+                                 ? IDLE_CACHE_BYTES
+                                 : KV_ENTRY_CACHE_BYTES_MIN;
     size_t max_bytes = r->options.entry_cache_bytes;
 
     kv_entry_cache_trim(&r->cache, keep_behind, max_bytes ? max_bytes : KV_ENTRY_CACHE_BYTES_MAX);

@@ -32,7 +32,7 @@ enum {
 static void keep_blocks(uint64_t data_limit)
 {
     const uint64_t most = kv_budget_bound(KV_BLOCKS_KEPT_MAX * KV_BLOCK_BYTES, KEPT_BLOCKS_SHARE);
-    const uint64_t wanted = kv_max_u64(data_limit / KEPT_BLOCKS_DATA_SHARE, 2 * KV_BLOCK_BYTES);
+    const uint64_t wanted = kv_max_u64(data_limit / KEPT_BLOCKS_DATA_SHARE, KV_BLOCK_BYTES);
 
     kv_blocks_keep((data_limit == 0 ? most : kv_min_u64(most, wanted)) / KV_BLOCK_BYTES);
 }

@@ -19,6 +19,7 @@ enum {
     STEP_BITS = 4,         /* of a doubling: a piece is rounded up by a sixteenth at most */
     ONE_UNIT_BYTES = 2048, /* pieces up to this size have slabs of one unit */
     FETCHED_BYTES = 384,
+    FULL_SLACK_SHARE = 32,             /* replaces KV_DEFRAG_SLACK_SHARE in a full store */
     WASTE_BYTES = KV_BLOCK_BYTES / 32, /* of a block: so much is not worth any effort */
 };
 
@@ -429,9 +430,11 @@ void kv_slabs_prefetch_free(const void *piece)
 
 /* ---------------------------------------------------------------- defragmentation */
 
+/* In a store that fills its share of the memory, slack takes the room of data. */
 size_t kv_slabs_slack_max(const struct kv_slabs *slabs)
 {
-    const size_t share = slabs->used_bytes / KV_DEFRAG_SLACK_SHARE;
+    const bool is_full = slabs->n_blocks * KV_BLOCK_BYTES > kv_budget_store_share() / 16 * 15;
+    const size_t share = slabs->used_bytes / (is_full ? FULL_SLACK_SHARE : KV_DEFRAG_SLACK_SHARE);
     const size_t usual = share > KV_DEFRAG_SLACK_BYTES_MIN ? share : KV_DEFRAG_SLACK_BYTES_MIN;
     const size_t again = slabs->defrag.stuck_bytes + usual / 4;
 
