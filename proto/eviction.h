@@ -1,5 +1,5 @@
-/* The values of the setting maxmemory-policy. Redis's policies that kvd lacks keep their names, and
- * work as LRU among the same keys. */
+/* The values of the setting maxmemory-policy. Redis's random policies keep their names, and work
+ * as LRU among the same keys. */
 #ifndef KV_PROTO_EVICTION_H
 #define KV_PROTO_EVICTION_H
 
@@ -19,6 +19,11 @@ enum kv_eviction_policy {
     KV_EVICTION_VOLATILE_TTL,
     KV_EVICTION_POLICIES,
 };
+
+static inline bool kv_eviction_is_lfu(uint64_t policy)
+{
+    return policy == KV_EVICTION_ALLKEYS_LFU || policy == KV_EVICTION_VOLATILE_LFU;
+}
 
 static inline const char *kv_eviction_policy_name(uint64_t policy)
 {

@@ -45,6 +45,8 @@ enum kv_since {
     KV_SINCE_ONE_CURSOR = 13,
     /* The configuration in the log has the names of members. */
     KV_SINCE_MEMBER_NAMES = 13,
+    /* The LFU policies count uses, and the other policies record idle times. */
+    KV_SINCE_KEY_USES = 13,
     /* Of a peer, not of the machine: it answers an Activity, and reads ForwardReply.times. */
     KV_SINCE_ACTIVITY = 13,
     /* Of a peer: it takes notes, for CLIENT TRACKING and WAIT. */

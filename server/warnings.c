@@ -5,6 +5,7 @@
 #include "common/math/min_max.h"
 #include "common/text/spelling.h"
 #include "proto/bytes.h"
+#include "proto/eviction.h"
 #include "proto/shards/slot.h"
 #include "server/api/redis/exports.h"
 #include "server/machine/access/users.h"
@@ -189,9 +190,10 @@ static void look_at_memory(const struct kv_warnings *warnings,
     const unsigned percent = count(&warnings->current, LIMIT_ABOVE_MEMORY) > 0
                                  ? NEARLY_FULL_ENDS_PERCENT
                                  : NEARLY_FULL_PERCENT;
-    /* Without a limit the data itself is the measure. */
+    /* Without a limit the data itself is the measure. A cache is meant to fill the memory. */
     const bool is_above = limit == 0
-                              ? status->used_bytes >= percent_of(fitting, percent)
+                              ? status->settings.eviction_policy == KV_EVICTION_NONE &&
+                                    status->used_bytes >= percent_of(fitting, percent)
                               : limit > fitting + percent_of(fitting, MEMORY_TOLERANCE_PERCENT);
     char size[KV_AMOUNT_TEXT_BYTES], fitting_size[KV_AMOUNT_TEXT_BYTES];
 

@@ -32,6 +32,12 @@ static inline bool kv_redis_is_before(const struct kv_redis_call *call, uint32_t
     return call->host->is_of_machine && call->version < version;
 }
 
+/* Returns the active version of the state machine, as a script or the connection knows it. */
+static inline uint32_t kv_redis_machine_version(const struct kv_redis_call *call)
+{
+    return call->host->is_of_machine ? call->version : call->client->machine_version;
+}
+
 /* Tells whether the node is a part of a Redis Cluster for its clients: from the trial of shards on.
  */
 static inline bool kv_redis_is_sharded(const struct kv_redis_call *call)

@@ -28,8 +28,7 @@ struct cursor {
 
 static bool has_new_cursors(const struct kv_redis_call *call)
 {
-    return (call->host->is_of_machine ? call->version : call->client->machine_version) >=
-           KV_SINCE_ONE_CURSOR;
+    return kv_redis_machine_version(call) >= KV_SINCE_ONE_CURSOR;
 }
 
 static struct cursor split(uint64_t value, unsigned bits)

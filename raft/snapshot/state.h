@@ -18,6 +18,8 @@ struct kv_state_ops {
     uint64_t (*bytes)(void *arg);
     /* Roughly the CPU time that a start needs to load such a snapshot. */
     uint64_t (*load_ns)(void *arg);
+    /* Whether most of the state is a cache that evicts. Its restart may take longer. */
+    bool (*is_full_cache)(void *arg);
     /* Freezes a view of what is applied; NULL: not now. */
     void *(*snapshot_open)(void *arg);
     /* On the snapshot worker: appends the view's next bytes, about max_bytes, in pieces that may be

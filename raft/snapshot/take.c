@@ -11,6 +11,8 @@ enum {
     /* Of replay, for KV_SNAPSHOT_LOG_BYTES. With what is applied while the snapshot is written, a
      * start stays below 2 s. */
     REPLAY_MS = 1200,
+    /* The same for a full cache, whose snapshots would otherwise cost more than its writes. */
+    CACHE_REPLAY_MS = 7000,
     /* Bytes alone bound a log that costs less. Earlier snapshots would multiply its writes. */
     CHEAP_NS_PER_BYTE = 8,
     /* A turn begins with cold caches. A replay does the work of this time in a quarter of it. */
@@ -22,12 +24,17 @@ static uint64_t least_log_bytes(const struct kv_snapshots *s)
     return s->options.log_bytes ? s->options.log_bytes : KV_SNAPSHOT_LOG_BYTES;
 }
 
+static bool is_full_cache(const struct kv_snapshots *s)
+{
+    return s->options.state->is_full_cache(s->options.state_arg);
+}
+
 static bool is_due_by_bytes(const struct kv_snapshots *s)
 {
     const uint64_t bytes = s->log_bytes + s->padding_bytes;
 
     return s->log_bytes > 0 && bytes >= least_log_bytes(s) &&
-           bytes >= s->options.state->bytes(s->options.state_arg) / 2;
+           bytes >= s->options.state->bytes(s->options.state_arg) / (is_full_cache(s) ? 1 : 2);
 }
 
 /* Is this work worth a snapshot? An operator who allows more log allows a longer replay. */
@@ -36,6 +43,7 @@ static bool is_long_replay(const struct kv_snapshots *s, uint64_t replay_ns)
     const uint64_t least_ms = least_log_bytes(s) * REPLAY_MS / KV_SNAPSHOT_LOG_BYTES;
 
     return replay_ns / 1000000 >= kv_max_u64(least_ms, REPLAY_MS) &&
+           (replay_ns / 1000000 >= CACHE_REPLAY_MS || !is_full_cache(s)) &&
            replay_ns >= s->options.state->load_ns(s->options.state_arg);
 }
 

@@ -198,6 +198,7 @@ void kv_machine_end(struct kv_machine *machine)
     kv_machine_update_data_room(machine);
     kv_quotas_count(&machine->store.quotas, NULL, &machine->store.tree, machine->count_per_entry);
     kv_shards_count(machine->store.shards, &machine->store.tree, machine->count_per_entry);
+    kv_cache_end_entry(machine);
     kv_retention_end_entry(machine);
     reclaim_after_entry(machine, replaced_bytes);
 }

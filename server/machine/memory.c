@@ -233,7 +233,7 @@ void kv_machine_memory_get(const struct kv_machine *machine, struct kv_machine_m
     const uint64_t slack_max = kv_slabs_slack_max(&store->slabs);
     /* Sessions, leases and scripts lie outside of the slabs. */
     const uint64_t outside = kv_machine_held_bytes(machine) - kv_machine_live_bytes(machine);
-    uint64_t pinned = 0;
+    uint64_t pinned = store->cache.frequencies.replaced_bytes;
 
     for (size_t i = 0; i < N_TREES; i++) {
         pinned +=
@@ -241,7 +241,7 @@ void kv_machine_memory_get(const struct kv_machine *machine, struct kv_machine_m
     }
     *ret_memory = (struct kv_machine_memory){
         .bytes = store->slabs.used_bytes + slack + store->slabs.plain_bytes + outside +
-                 machine->waiters.bytes,
+                 machine->waiters.bytes + kv_frequencies_bytes(&store->cache.frequencies),
         .history_bytes = kv_store_history_bytes(store) + kv_store_oldest_bytes(store),
         .script_bytes = kv_scripts_bytes(machine->scripts),
         .pinned_bytes = pinned,

@@ -23,7 +23,8 @@ struct kv_machine_reader {
     size_t string_offset;    /* of its next byte */
 };
 
-/* None of these may be an operation of a transaction. */
+/* None of these may be an operation of a transaction, except the range. A reader has no uses of
+ * keys, so there it answers 0. */
 bool kv_machine_reader_can(const Kv__Request *request)
 {
     switch (request->command_case) {
@@ -40,6 +41,8 @@ bool kv_machine_reader_can(const Kv__Request *request)
     case KV__REQUEST__COMMAND_MOVE_READ:
     case KV__REQUEST__COMMAND_REVISION_AT:
         return false;
+    case KV__REQUEST__COMMAND_RANGE:
+        return !request->range->with_use;
     default:
         return true;
     }

@@ -208,6 +208,7 @@ static int open_replica(struct kv_node *node, struct kv_error *ret_error)
             {
                 .bytes = kv_node_state_bytes,
                 .load_ns = kv_node_state_load_ns,
+                .is_full_cache = kv_node_state_is_full_cache,
                 .snapshot_open = kv_node_snapshot_begin,
                 .snapshot_read = kv_node_snapshot_read,
                 .snapshot_close = kv_node_snapshot_close,
@@ -275,6 +276,7 @@ int kv_node_open(const struct kv_node_options *options,
     node->shard_trial.is_by_command = true;
     node->started_ns = kv_node_now_ns(node);
     kv_arena_init(&node->reads.report.arena, KV_DECODED_BYTES_MAX);
+    kv_arena_init(&node->hold_report.arena, KV_DECODED_BYTES_MAX);
     kv_arena_init(&node->channels.counts.report.arena, KV_DECODED_BYTES_MAX);
     kv_arena_init(&node->arena, KV_MULTI_MEMORY_BYTES_MAX);
     kv_watches_init(&node->watches);
@@ -371,6 +373,7 @@ void kv_node_close(struct kv_node *node)
     kv_buf_deinit(&node->large_entry);
     kv_arena_deinit(&node->arena);
     kv_arena_deinit(&node->reads.report.arena);
+    kv_arena_deinit(&node->hold_report.arena);
     free(node);
 }
 
@@ -451,6 +454,9 @@ static void arm_timer(struct kv_node *node)
     if (node->packing.wake_ms != 0 && node->packing.wake_ms < deadline) {
         deadline = node->packing.wake_ms;
     }
+    if (node->reads.wake_ms != 0 && node->reads.wake_ms < deadline) {
+        deadline = node->reads.wake_ms;
+    }
     if (node->greeting.wake_ms != 0 && node->greeting.wake_ms < deadline) {
         deadline = node->greeting.wake_ms;
     }
@@ -486,6 +492,7 @@ static void serve_from_state(struct kv_node *node)
     kv_node_links_turn(node);
     kv_node_greet_turn(node);
     kv_node_holds_turn(node);
+    kv_node_cache_begin_turn(node);
     kv_node_serve_reads(node);
     kv_hold_turn(node);
     kv_node_cache_turn(node);
@@ -540,7 +547,7 @@ void kv_node_turn(struct kv_node *node)
     }
     kv_node_begin_turn(node);
     node->again = false;
-    node->flow.wake_ms = 0;
+    node->flow.wake_ms = node->reads.wake_ms = 0;
     kv_replica_status(node->replica, &node->replica_status);
     kv_node_stamp_entries(node);
     if (!kv_node_memory_turn(node)) {

@@ -1,9 +1,10 @@
 /* Reports: writes of the node itself, which go the way of a client's. No read waits for one, and a
- * report that fails is dropped. Most tell the reads of cache keys (docs/internals/eviction.md):
- * keys that are read again come into the next one. The node's own reads are here, too. */
+ * report that fails is not sent again. Most tell the reads of cache keys
+ * (docs/internals/eviction.md). The node's own reads are here, too. */
 #include "common/reached.h"
 #include "proto/bytes.h"
 #include "proto/pack.h"
+#include "proto/unpack.h"
 #include "server/node/node_internal.h"
 
 bool kv_node_may_report(const struct kv_node *node, const struct kv_node_report *report)
@@ -95,7 +96,39 @@ bool kv_node_may_have_prefix(struct kv_node *node, struct kv_slice prefix)
     return status != 0 || stream.returned > 0;
 }
 
-/* Sets no timer: only writes evict, and each of them causes a turn on every node. */
+/* A follower has the cluster time only from entries, so it counts on from the last one. */
+static void tell_time(struct kv_node *node)
+{
+    struct kv_node_reads *reads = &node->reads;
+    const int64_t entry_ms = kv_machine_cluster_time_ms(node->machine);
+    const uint64_t now_ms = kv_node_now_ns(node) / 1000000;
+
+    if (entry_ms != reads->entry_ms) {
+        reads->entry_ms = entry_ms;
+        reads->entry_seen_ms = now_ms;
+    }
+    kv_machine_set_cache_time(node->machine, entry_ms + (int64_t)(now_ms - reads->entry_seen_ms));
+}
+
+void kv_node_cache_begin_turn(struct kv_node *node)
+{
+    struct kv_node_report *report = &node->reads.report;
+
+    if (node->reads.is_reporting && report->op.state == KV_OP_NONE) {
+        const Kv__Reply *reply =
+            report->reply.data
+                ? kv_proto_unpack_in(&report->arena, &kv__reply__descriptor, report->reply)
+                : NULL;
+
+        node->reads.is_reporting = false;
+        kv_machine_end_cache_report(node->machine, reply && reply->code == KV__CODE__OK);
+    }
+    if (kv_machine_records_idle_times(node->machine)) {
+        tell_time(node);
+    }
+}
+
+/* Sets a timer only for idle times. Only writes evict, and each causes a turn on every node. */
 void kv_node_cache_turn(struct kv_node *node)
 {
     struct kv_node_reads *reads = &node->reads;
@@ -103,12 +136,13 @@ void kv_node_cache_turn(struct kv_node *node)
     Kv__CacheUse use;
     uint64_t now_ms;
 
-    if (!kv_machine_has_cache_reads(node->machine) || !kv_node_may_report(node, &reads->report)) {
+    if (!kv_machine_has_cache_reads(node->machine) || reads->is_reporting || node->stopping) {
         return;
     }
     now_ms = kv_node_now_ns(node) / 1000000;
     if (now_ms < reads->due_ms &&
         !kv_machine_cache_reads_are_urgent(node->machine, reads->revision)) {
+        reads->wake_ms = kv_machine_records_idle_times(node->machine) ? reads->due_ms : 0;
         return;
     }
     reads->due_ms = now_ms + KV_CACHE_REPORT_MS;
@@ -117,5 +151,7 @@ void kv_node_cache_turn(struct kv_node *node)
     request.command_case = KV__REQUEST__COMMAND_CACHE_USE;
     request.cache_use = &use;
     KV_REACHED("cache-reads-reported");
+    reads->report.keeps_reply = reads->is_reporting = true;
+    reads->report.reply = kv_slice_of(NULL, 0);
     (void)kv_node_report(node, &reads->report, &request);
 }

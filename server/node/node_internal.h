@@ -156,8 +156,12 @@ struct kv_trial {
 /* The cache keys that the node has read, or a hold. One such report at a time is in progress. */
 struct kv_node_reads {
     struct kv_node_report report;
-    uint64_t due_ms;  /* of the next one of cache keys, on the node's clock */
-    int64_t revision; /* when the last one of them was made */
+    uint64_t due_ms;        /* of the next one of cache keys, on the node's clock */
+    int64_t revision;       /* when the last one of them was made */
+    uint64_t wake_ms;       /* 0: never */
+    bool is_reporting;      /* the state machine has not learned how the last one ended */
+    int64_t entry_ms;       /* the cluster time of the last entry, ... */
+    uint64_t entry_seen_ms; /* ... and when this node applied it */
 };
 
 struct kv_node_memory {
@@ -333,7 +337,8 @@ struct kv_node {
     struct kv_named_command named;
     struct kv_slow_log slow_log;
     struct kv_node_reads reads;
-    bool has_caught_up; /* as in struct kv_node_status */
+    struct kv_node_report hold_report; /* of a hold of history */
+    bool has_caught_up;                /* as in struct kv_node_status */
     struct kv_node_shards shards;
     struct kv_pubsub pubsub;
     struct kv_node_links links;
@@ -533,6 +538,7 @@ void kv_node_memory_report(const struct kv_node *node, struct kv_memory_report *
 
 /* --- node_cache.c --- */
 /* Reports the reads of cache keys, if a report is due. Not while the machine is paused. */
+void kv_node_cache_begin_turn(struct kv_node *node);
 void kv_node_cache_turn(struct kv_node *node);
 /* Submits the last request again. */
 void kv_node_report_again(struct kv_node *node, struct kv_node_report *report);
@@ -657,6 +663,7 @@ void kv_node_drop_remote(struct kv_node *node, struct kv_op *op);
 struct kv_retired_machine;
 uint64_t kv_node_state_bytes(void *arg);
 uint64_t kv_node_state_load_ns(void *arg);
+bool kv_node_state_is_full_cache(void *arg);
 /* On the leader: cuts history that is a large part of the state, while disks need room. */
 void kv_node_room_turn(struct kv_node *node);
 void *kv_node_snapshot_open(struct kv_node *node, bool without_history);

@@ -39,6 +39,11 @@ uint64_t kv_node_state_load_ns(void *arg)
            kv_node_state_bytes(arg) / KV_KIB * NS_PER_KIB;
 }
 
+bool kv_node_state_is_full_cache(void *arg)
+{
+    return kv_machine_is_full_cache(((const struct kv_node *)arg)->machine);
+}
+
 /* ---------------------------------------------------------------- room on the disk */
 
 enum {

@@ -450,10 +450,12 @@ class BitsResult(_message.Message):
     def __init__(self, numbers: _Optional[_Iterable[int]] = ..., done: _Optional[_Iterable[bool]] = ...) -> None: ...
 
 class CacheUse(_message.Message):
-    __slots__ = ["keys"]
+    __slots__ = ["is_incomplete", "keys"]
+    IS_INCOMPLETE_FIELD_NUMBER: _ClassVar[int]
     KEYS_FIELD_NUMBER: _ClassVar[int]
+    is_incomplete: bool
     keys: _containers.RepeatedScalarFieldContainer[bytes]
-    def __init__(self, keys: _Optional[_Iterable[bytes]] = ...) -> None: ...
+    def __init__(self, keys: _Optional[_Iterable[bytes]] = ..., is_incomplete: _Optional[bool] = ...) -> None: ...
 
 class Cancel(_message.Message):
     __slots__ = ["id"]
@@ -1664,6 +1666,16 @@ class KeySize(_message.Message):
     key: bytes
     def __init__(self, key: _Optional[bytes] = ...) -> None: ...
 
+class KeyUse(_message.Message):
+    __slots__ = ["frequency", "has_frequency", "idle_ms"]
+    FREQUENCY_FIELD_NUMBER: _ClassVar[int]
+    HAS_FREQUENCY_FIELD_NUMBER: _ClassVar[int]
+    IDLE_MS_FIELD_NUMBER: _ClassVar[int]
+    frequency: int
+    has_frequency: bool
+    idle_ms: int
+    def __init__(self, idle_ms: _Optional[int] = ..., has_frequency: _Optional[bool] = ..., frequency: _Optional[int] = ...) -> None: ...
+
 class KeyValue(_message.Message):
     __slots__ = ["counter", "create_revision", "elements", "expires_at_ms", "flags", "key", "lease_id", "mod_revision", "type", "value", "version"]
     COUNTER_FIELD_NUMBER: _ClassVar[int]
@@ -2495,7 +2507,7 @@ class QuotaUse(_message.Message):
     def __init__(self, quota: _Optional[_Union[Quota, _Mapping]] = ..., keys: _Optional[int] = ..., bytes: _Optional[int] = ..., leased_keys: _Optional[int] = ..., counting: _Optional[bool] = ..., refused: _Optional[int] = ...) -> None: ...
 
 class Range(_message.Message):
-    __slots__ = ["at_revision", "count_only", "credit", "cursor", "descending", "glob", "keys_only", "limit", "max_create_revision", "max_mod_revision", "min_create_revision", "min_mod_revision", "order_by", "permitted_only", "range", "stream", "with_rest", "with_total"]
+    __slots__ = ["at_revision", "count_only", "credit", "cursor", "descending", "glob", "keys_only", "limit", "max_create_revision", "max_mod_revision", "min_create_revision", "min_mod_revision", "order_by", "permitted_only", "range", "stream", "with_rest", "with_total", "with_use"]
     AT_REVISION_FIELD_NUMBER: _ClassVar[int]
     COUNT_ONLY_FIELD_NUMBER: _ClassVar[int]
     CREDIT_FIELD_NUMBER: _ClassVar[int]
@@ -2514,6 +2526,7 @@ class Range(_message.Message):
     STREAM_FIELD_NUMBER: _ClassVar[int]
     WITH_REST_FIELD_NUMBER: _ClassVar[int]
     WITH_TOTAL_FIELD_NUMBER: _ClassVar[int]
+    WITH_USE_FIELD_NUMBER: _ClassVar[int]
     at_revision: int
     count_only: bool
     credit: int
@@ -2532,10 +2545,11 @@ class Range(_message.Message):
     stream: bool
     with_rest: bool
     with_total: bool
-    def __init__(self, range: _Optional[_Union[KeyRange, _Mapping]] = ..., limit: _Optional[int] = ..., descending: _Optional[bool] = ..., keys_only: _Optional[bool] = ..., count_only: _Optional[bool] = ..., at_revision: _Optional[int] = ..., min_mod_revision: _Optional[int] = ..., max_mod_revision: _Optional[int] = ..., min_create_revision: _Optional[int] = ..., max_create_revision: _Optional[int] = ..., cursor: _Optional[bytes] = ..., stream: _Optional[bool] = ..., credit: _Optional[int] = ..., permitted_only: _Optional[bool] = ..., with_total: _Optional[bool] = ..., order_by: _Optional[_Union[RangeOrder, str]] = ..., glob: _Optional[_Union[KeyGlob, _Mapping]] = ..., with_rest: _Optional[bool] = ...) -> None: ...
+    with_use: bool
+    def __init__(self, range: _Optional[_Union[KeyRange, _Mapping]] = ..., limit: _Optional[int] = ..., descending: _Optional[bool] = ..., keys_only: _Optional[bool] = ..., count_only: _Optional[bool] = ..., at_revision: _Optional[int] = ..., min_mod_revision: _Optional[int] = ..., max_mod_revision: _Optional[int] = ..., min_create_revision: _Optional[int] = ..., max_create_revision: _Optional[int] = ..., cursor: _Optional[bytes] = ..., stream: _Optional[bool] = ..., credit: _Optional[int] = ..., permitted_only: _Optional[bool] = ..., with_total: _Optional[bool] = ..., order_by: _Optional[_Union[RangeOrder, str]] = ..., glob: _Optional[_Union[KeyGlob, _Mapping]] = ..., with_rest: _Optional[bool] = ..., with_use: _Optional[bool] = ...) -> None: ...
 
 class RangeResult(_message.Message):
-    __slots__ = ["count", "cursor", "kvs", "more", "rest", "revision", "total"]
+    __slots__ = ["count", "cursor", "kvs", "more", "rest", "revision", "total", "use"]
     COUNT_FIELD_NUMBER: _ClassVar[int]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
     KVS_FIELD_NUMBER: _ClassVar[int]
@@ -2543,6 +2557,7 @@ class RangeResult(_message.Message):
     REST_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
     TOTAL_FIELD_NUMBER: _ClassVar[int]
+    USE_FIELD_NUMBER: _ClassVar[int]
     count: int
     cursor: bytes
     kvs: _containers.RepeatedCompositeFieldContainer[KeyValue]
@@ -2550,7 +2565,8 @@ class RangeResult(_message.Message):
     rest: int
     revision: int
     total: int
-    def __init__(self, kvs: _Optional[_Iterable[_Union[KeyValue, _Mapping]]] = ..., more: _Optional[bool] = ..., cursor: _Optional[bytes] = ..., count: _Optional[int] = ..., revision: _Optional[int] = ..., total: _Optional[int] = ..., rest: _Optional[int] = ...) -> None: ...
+    use: KeyUse
+    def __init__(self, kvs: _Optional[_Iterable[_Union[KeyValue, _Mapping]]] = ..., more: _Optional[bool] = ..., cursor: _Optional[bytes] = ..., count: _Optional[int] = ..., revision: _Optional[int] = ..., total: _Optional[int] = ..., rest: _Optional[int] = ..., use: _Optional[_Union[KeyUse, _Mapping]] = ...) -> None: ...
 
 class Rename(_message.Message):
     __slots__ = ["if_absent", "key", "to"]

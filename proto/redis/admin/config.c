@@ -85,6 +85,8 @@ static const struct setting settings[] = {
     {"lazyfree-lazy-server-del", "no", TRUTH},
     {"lazyfree-lazy-user-del", "no", TRUTH},
     {"lazyfree-lazy-user-flush", "no", TRUTH},
+    {"lfu-decay-time", "1", NUMBER},
+    {"lfu-log-factor", "10", NUMBER},
     {"list-compress-depth", "0", NUMBER},
     {"list-max-listpack-size", "-2", NUMBER},
     {"list-max-ziplist-size", "-2", NUMBER},

@@ -1,5 +1,6 @@
 /* Commands for keys of any type. */
 #include "proto/bytes.h"
+#include "proto/gates.h"
 #include "proto/redis/command.h"
 
 void kv_redis_translate_del(struct kv_redis_call *call)
@@ -190,6 +191,7 @@ void kv_redis_translate_object(struct kv_redis_call *call)
         kv__key_range__init(key);
         key->start = kv_redis_key(call, 2);
         range->range = key;
+        range->with_use = kv_redis_machine_version(call) >= KV_SINCE_KEY_USES;
     }
 }
 
@@ -231,19 +233,24 @@ void kv_redis_render_object(const struct kv_redis_call *call,
                             const Kv__Reply *reply,
                             struct kv_redis_out *out)
 {
+    const Kv__KeyUse *use = reply->range->use;
+
     if (reply->range->n_kvs == 0) {
         kv_redis_write_nil(out);
     } else if (kv_redis_is_variant(call, KV_REDIS_ENCODING)) {
         kv_redis_write_string(out, encoding_of(reply->range->kvs[0]));
+    } else if (kv_redis_is_variant(call, KV_REDIS_FREQUENCY) && use && use->has_frequency) {
+        kv_redis_write_integer(out, use->frequency);
     } else if (kv_redis_is_variant(call, KV_REDIS_FREQUENCY)) {
         kv_redis_write_error(
             out,
             "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please "
             "note that when switching between policies at runtime LRU and LFU data will take some "
             "time to adjust.");
+    } else if (kv_redis_is_variant(call, KV_REDIS_COUNTS)) {
+        kv_redis_write_integer(out, 1);
     } else {
-        /* refcount; idletime: reads leave no trace. */
-        kv_redis_write_integer(out, kv_redis_is_variant(call, KV_REDIS_COUNTS));
+        kv_redis_write_integer(out, use ? (int64_t)(use->idle_ms / 1000) : 0);
     }
 }
 

@@ -547,7 +547,7 @@ bool kv_machine_answer(struct kv_machine *machine,
 
     start_command(machine, cls);
     kv_answer_init(&answer);
-    machine->store.cache.read_scope = kv_cache_read_scope(machine, request);
+    kv_cache_begin_command(machine, request);
     machine->store.writer = request->by_redis && kv_machine_version(machine) >= 11 ? KV_WRITER_REDIS
                             : request->is_short                                    ? KV_WRITER_SHORT
                                                 : KV_WRITER_OTHER;
@@ -557,7 +557,7 @@ bool kv_machine_answer(struct kv_machine *machine,
     status = run(machine, request, cls, &answer);
     machine->long_reply_bytes = 0;
     machine->is_in_command = machine->store.counts_lookups = false;
-    machine->store.cache.read_scope = (struct kv_cache_scope){0};
+    kv_cache_end_command(machine);
     machine->store.writer = KV_WRITER_NONE;
     /* A client sends a write again after these, so they must follow its earlier writes. */
     machine->store.gave_up |= is_dry && (status == KV_MOVED || status == KV_BUSY);

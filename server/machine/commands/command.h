@@ -218,9 +218,12 @@ int kv_check_quotas(struct kv_machine *machine,
                     struct kv_refusal *refusal) KV_MUST_CHECK;
 
 /* --- cache.c --- */
-/* Returns the keys whose reads by a request count as uses. */
-struct kv_cache_scope kv_cache_read_scope(const struct kv_machine *machine,
-                                          const Kv__Request *request);
+/* The reads between these two calls count as uses, if the cache needs them. */
+void kv_cache_begin_command(struct kv_machine *machine, const Kv__Request *request);
+void kv_cache_end_command(struct kv_machine *machine);
+void kv_cache_end_entry(struct kv_machine *machine);
+/* Returns the answer to Range.with_use, or NULL. */
+Kv__KeyUse *kv_cache_describe_use(struct kv_machine *machine, const Kv__Range *range);
 /* Notes a range of one key as a read of it. A longer range uses none of its keys. */
 void kv_cache_note_range(struct kv_machine *machine, const Kv__Range *range);
 

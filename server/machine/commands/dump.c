@@ -171,6 +171,7 @@ int kv_run_dump(struct kv_machine *machine, const Kv__Request *request, struct k
     if (!record) {
         return kv_answer_not_found(answer);
     }
+    kv_cache_note_read(&machine->store, record);
     dump.content = kv_reply_alloc(machine, sizeof *dump.content);
     kv__content__init(dump.content);
     dump.content->type = (Kv__Type)record->type;

@@ -585,7 +585,11 @@ int kv_run_range(struct kv_machine *machine, const Kv__Request *request, struct 
     const int status = answer_range(machine, request->range, answer);
 
     if (status == 0) {
-        kv_cache_note_range(machine, request->range);
+        if (request->range->with_use) {
+            answer->result.range.use = kv_cache_describe_use(machine, request->range);
+        } else {
+            kv_cache_note_range(machine, request->range);
+        }
         KV_ANSWER(answer, RANGE, range, range);
     }
     return status;

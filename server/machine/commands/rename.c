@@ -49,14 +49,19 @@ int kv_validate_touch(const Kv__Request *request,
 int kv_run_type(struct kv_machine *machine, const Kv__Request *request, struct kv_answer *answer)
 {
     const Kv__TypeOf *command = request->type;
+    struct kv_cache_scope scope;
     const struct kv_record *record;
     int status = kv_check_keys_at(machine, &command->key, 1, command->at_revision, answer);
 
     if (status != 0) {
         return status;
     }
+    /* Tools ask for the types of all keys, so this is no use of the key. */
+    scope = machine->store.cache.read_scope;
+    machine->store.cache.read_scope = (struct kv_cache_scope){0};
     record =
         kv_store_get_at(&machine->store, kv_slice_of_proto(command->key), command->at_revision);
+    machine->store.cache.read_scope = scope;
     kv__type_result__init(&answer->result.type);
     answer->result.type.type = record ? (Kv__Type)record->type : KV__TYPE__TYPE_NONE;
     answer->result.type.is_json = record && record->type == KV_MACHINE_TYPE_STRING &&
@@ -90,7 +95,7 @@ void kv_put_same_value(struct kv_machine *machine,
 }
 
 /* The record that gets, or lends its value to, the name `to`. */
-static int find_source(const struct kv_machine *machine,
+static int find_source(struct kv_machine *machine,
                        struct kv_slice key,
                        struct kv_slice to,
                        bool if_absent,
@@ -102,6 +107,7 @@ static int find_source(const struct kv_machine *machine,
     if (!record) {
         return kv_answer_not_found(answer);
     }
+    kv_cache_note_read(&machine->store, record);
     if (if_absent && kv_store_get(&machine->store, to)) {
         return kv_error_set(&answer->refusal.error, KV_EXISTS, "the new name exists");
     }

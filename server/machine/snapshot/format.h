@@ -77,7 +77,14 @@
  *   MOVED    among these, a CHANGE by a move: u64 mod revision, create revision, version
  *   EVICTED  one when a key was ever evicted (machine version 10): u64 how many were
  *   USE      one for each live key that was read after its last change, by ascending key: u64
- *            revision of the read
+ *            revision of the read. The value is empty, or u64 cluster time from which the key is
+ *            idle (machine version 13)
+ *   IDLE_MARKS
+ *            one while idle times are recorded (machine version 13): the value has u64 revision and
+ *            cluster time of each mark of store/cache/idle_marks.h
+ *   FREQUENCIES
+ *            one for each page of store/cache/frequencies.h (machine version 13): u64 count of
+ *            uses; the value has the u32 entries
  *   END      one: u64 counts of MARKS' marks, BASE and ELEMENT items, events, live keys,
  * data bytes, history bytes, replaced versions, state hash, hash of all bytes before this item
  *
@@ -152,6 +159,8 @@ enum kv_item_kind {
     KV_ITEM_MOVED = 131,
     KV_ITEM_EVICTED = 192,
     KV_ITEM_USE = 193,
+    KV_ITEM_IDLE_MARKS = 194,
+    KV_ITEM_FREQUENCIES = 195,
     KV_ITEM_END = 255,
 };
 

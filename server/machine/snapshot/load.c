@@ -121,7 +121,9 @@ static size_t fixed_size_of(enum kv_item_kind kind)
         return KV_ITEM_SCRIPT_FIXED;
     case KV_ITEM_EVICTED:
     case KV_ITEM_USE:
+    case KV_ITEM_FREQUENCIES:
         return KV_ITEM_CACHE_FIXED;
+    case KV_ITEM_IDLE_MARKS:
     case KV_ITEM_MARKS:
     case KV_ITEM_ARCHIVE_MARKS:
     case KV_ITEM_SESSION:
@@ -147,9 +149,10 @@ static bool is_known(unsigned kind)
            (kind >= KV_ITEM_SESSIONS && kind <= KV_ITEM_STAGING) || kind == KV_ITEM_LEASES ||
            (kind >= KV_ITEM_TOPICS && kind <= KV_ITEM_SUBSCRIBERS) ||
            (kind >= KV_ITEM_DROPPED && kind <= KV_ITEM_ARCHIVED) || kind == KV_ITEM_CHANGE ||
-           kind == KV_ITEM_ELEMENT_CHANGE || kind == KV_ITEM_EVICTED || kind == KV_ITEM_USE ||
-           kind == KV_ITEM_CREATED || kind == KV_ITEM_END ||
-           (kind >= KV_ITEM_FLUSHED && kind <= KV_ITEM_MOVES) || kind == KV_ITEM_MOVED;
+           kind == KV_ITEM_ELEMENT_CHANGE ||
+           (kind >= KV_ITEM_EVICTED && kind <= KV_ITEM_FREQUENCIES) || kind == KV_ITEM_CREATED ||
+           kind == KV_ITEM_END || (kind >= KV_ITEM_FLUSHED && kind <= KV_ITEM_MOVES) ||
+           kind == KV_ITEM_MOVED;
 }
 
 /* Changes of keys and of elements are one log. */
@@ -493,6 +496,9 @@ load_end(struct kv_machine_loader *loader, const struct kv_item *item, struct kv
         item->is_large || item->drops) {
         return kv_loader_refuse(loader, KV_CORRUPT, ret_error, "more than totals in the last item");
     }
+    if (!kv_frequencies_are_sound(&loader->machine->store.cache.frequencies)) {
+        return kv_loader_refuse(loader, KV_CORRUPT, ret_error, "the frequencies are damaged");
+    }
     *said = (struct kv_snapshot_totals){kv_item_number(item, 0),
                                         kv_item_number(item, 1),
                                         kv_item_number(item, 2),
@@ -571,9 +577,10 @@ load_item(struct kv_machine_loader *loader, const struct kv_item *item, struct k
     case KV_ITEM_SUBSCRIBERS:
         return kv_loader_subscribers(loader, item, ret_error);
     case KV_ITEM_EVICTED:
-        return kv_loader_evicted(loader, item, ret_error);
     case KV_ITEM_USE:
-        return kv_loader_use(loader, item, ret_error);
+    case KV_ITEM_IDLE_MARKS:
+    case KV_ITEM_FREQUENCIES:
+        return kv_loader_cache(loader, item, ret_error);
     case KV_ITEM_END:
         return load_end(loader, item, ret_error);
     }

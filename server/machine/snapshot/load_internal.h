@@ -156,11 +156,8 @@ int kv_loader_element_change(struct kv_machine_loader *loader,
 int kv_loader_created(struct kv_machine_loader *loader,
                       const struct kv_item *item,
                       struct kv_error *ret_error);
-int kv_loader_evicted(struct kv_machine_loader *loader,
-                      const struct kv_item *item,
-                      struct kv_error *ret_error);
-int kv_loader_use(struct kv_machine_loader *loader,
-                  const struct kv_item *item,
-                  struct kv_error *ret_error);
+int kv_loader_cache(struct kv_machine_loader *loader,
+                    const struct kv_item *item,
+                    struct kv_error *ret_error);
 
 #endif

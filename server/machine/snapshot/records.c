@@ -631,36 +631,3 @@ int kv_loader_element_change(struct kv_machine_loader *loader,
     loader->read.changes++;
     return 0;
 }
-
-/* ---------------------------------------------------------------- the cache */
-
-int kv_loader_evicted(struct kv_machine_loader *loader,
-                      const struct kv_item *item,
-                      struct kv_error *ret_error)
-{
-    struct kv_cache *cache = &loader->machine->store.cache;
-
-    if (cache->evictions != 0 || kv_item_number(item, 0) == 0 ||
-        item->key.size + item->value.size > 0) {
-        return corrupt(loader, ret_error, "the count of evictions is damaged");
-    }
-    cache->evictions = kv_item_number(item, 0);
-    return 0;
-}
-
-int kv_loader_use(struct kv_machine_loader *loader,
-                  const struct kv_item *item,
-                  struct kv_error *ret_error)
-{
-    struct kv_store *store = &loader->machine->store;
-    const struct kv_record *record = kv_store_peek(store, item->key);
-    const uint64_t revision = kv_item_number(item, 0);
-
-    if (!record || item->value.size > 0 || revision < (uint64_t)record->mod_revision ||
-        revision > (uint64_t)store->revision) {
-        return corrupt(loader, ret_error, "a read of a key that was not there at its revision");
-    }
-    kv_cache_use(&store->cache, item->key, (int64_t)revision);
-    kv_loader_pack(loader);
-    return 0;
-}

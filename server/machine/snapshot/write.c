@@ -81,6 +81,7 @@ static int open_view(struct kv_machine *machine, bool has_past, struct kv_machin
         .topics_floor = machine->topics.floor,
         .topics_bytes = machine->topics.bytes,
         .evictions = machine->store.cache.evictions,
+        .idle_marks = machine->store.cache.idle_marks,
         .scripts = kv_scripts_hold(machine->scripts),
         .totals = {.keys = kv_tree_count(&machine->store.tree),
                    .data_bytes = machine->store.data_bytes,
@@ -98,7 +99,8 @@ static int open_view(struct kv_machine *machine, bool has_past, struct kv_machin
         kv_protected_items(machine, &view->access) != 0 ||
         kv_shards_item(machine, &view->access) != 0 ||
         kv_access_items(machine, &view->access) != 0 ||
-        kv_moves_pack(machine->store.moves, &view->moves) != 0) {
+        kv_moves_pack(machine->store.moves, &view->moves) != 0 ||
+        kv_frequencies_copy(&machine->store.cache.frequencies, &view->frequencies) != 0) {
         free_view(view);
         return KV_NO_MEMORY;
     }
@@ -141,6 +143,7 @@ void kv_machine_view_close(struct kv_machine *machine, struct kv_machine_view *v
     kv_tree_unpin(&machine->store.tree, &view->pin);
     kv_tree_unpin(&machine->store.elements, &view->elements);
     kv_tree_unpin(&machine->store.cache.uses, &view->uses);
+    kv_frequencies_release(&machine->store.cache.frequencies, &view->frequencies);
     kv_tree_unpin(&machine->leases.by_id, &view->leases);
     kv_tree_unpin(&machine->topics.names, &view->topics);
     kv_tree_unpin(&machine->topics.messages, &view->messages);
@@ -362,26 +365,6 @@ static bool moves_item(const struct kv_machine_view *view, struct item *item)
     return view->at == 0 && view->moves.size > 0;
 }
 
-static bool evicted_item(const struct kv_machine_view *view, struct item *item)
-{
-    item->kind = KV_ITEM_EVICTED;
-    put_fixed(item, view->evictions);
-    return view->at == 0 && view->evictions > 0;
-}
-
-static bool use_item(const struct kv_machine_view *view, struct item *item)
-{
-    const struct kv_record *use = kv_tree_cursor_get(&view->cursor);
-
-    if (!use) {
-        return false;
-    }
-    item->kind = KV_ITEM_USE;
-    item->key = kv_record_key(use);
-    put_fixed(item, (uint64_t)use->mod_revision);
-    return true;
-}
-
 static bool end_item(const struct kv_machine_view *view, struct item *item)
 {
     const struct kv_snapshot_totals *totals = &view->totals;
@@ -466,9 +449,10 @@ static bool next_item(struct kv_machine_view *view, struct item *item)
     case STEP_CHANGES:
         return kv_view_change_item(view, item);
     case STEP_EVICTED:
-        return evicted_item(view, item);
     case STEP_USES:
-        return use_item(view, item);
+    case STEP_IDLE_MARKS:
+    case STEP_FREQUENCIES:
+        return kv_view_cache_item(view, item);
     case STEP_END:
         return end_item(view, item);
     case STEP_DONE: /* unreached: kv_machine_view_read ends there */

@@ -42,6 +42,8 @@ enum step {
     STEP_CHANGES,
     STEP_EVICTED,
     STEP_USES,
+    STEP_IDLE_MARKS,
+    STEP_FREQUENCIES,
     STEP_END,
     STEP_DONE
 };
@@ -93,6 +95,8 @@ struct kv_machine_view {
     struct kv_tree_pin leases;
     struct kv_tree_pin uses;
     uint64_t evictions;
+    struct kv_idle_marks idle_marks;
+    struct kv_frequencies frequencies;
     struct kv_buf access; /* whole items, also that of the shard */
     struct kv_buf moves;  /* the value of that item */
     struct kv_scripts *scripts;
@@ -133,6 +137,7 @@ struct item {
         uint8_t names[KV_ITEM_NAMES_BYTES];
         uint8_t deletions[KV_DELETIONS_BYTES_MAX];
         uint8_t leases[KV_ITEM_LEASES_MAX * KV_LEASE_BODY_BYTES];
+        uint8_t cache[KV_FREQUENCY_PAGE_BYTES];
     };
 };
 
@@ -147,6 +152,8 @@ static inline void put_fixed(struct item *item, uint64_t number)
 void kv_view_set_value(struct item *item, const struct kv_record *record);
 /* Tells whether the view has the elements of the collection. The base is written. */
 bool kv_view_has_collection(const struct kv_machine_view *view, uint64_t id);
+/* The next item of a step from STEP_EVICTED to STEP_FREQUENCIES. False: it has no more. */
+bool kv_view_cache_item(const struct kv_machine_view *view, struct item *item);
 /* Copies the marks, zones and patterns. KV_NO_MEMORY. */
 int kv_view_past_init(struct kv_view_past *past, const struct kv_store *store) KV_MUST_CHECK;
 void kv_view_past_deinit(struct kv_view_past *past);

@@ -1,8 +1,8 @@
-/* Eviction: the keys of the cache make room, the least recently used first
+/* Eviction: the keys of the cache make room, the least recently or least frequently used first
  * (docs/internals/eviction.md). Most spare messages go first. Each choice depends on the state.
  *
- * The order is approximate. The oldest eighth of a sample is evicted, so the keys need no index
- * by their last use. */
+ * The order is approximate. The first keys of a sample are evicted, so the keys need no index by
+ * their uses. */
 #include "common/fiber.h"
 #include "common/inline.h"
 #include "common/math/min_max.h"
@@ -17,6 +17,14 @@
 enum {
     DRAWS_MAX = 8192,         /* from one pool for one sample: a few milliseconds */
     MISSES_PER_EVICTION = 64, /* so many drawn keys outside the cache cost as much as an eviction */
+};
+
+/* Under LFU. These change only with a version of the machine. */
+enum {
+    LFU_SAMPLES_PER_KEY = 4, /* many keys share the lowest level, so few samples find one */
+    RUN_KEYS =
+        4, /* neighbours in a large sample, which share the misses of the processor's cache */
+    NEW_KEYS_SHARE = 128, /* of the cache: a key is spared until so many revisions have passed */
 };
 
 /* Of spare messages after one entry: at least 10 MiB, in about 50 ms. It changes only with a
@@ -38,7 +46,7 @@ struct demand {
 
 struct candidate {
     const struct kv_record *record;
-    int64_t deadline_ms; /* 0 unless the policy is volatile-ttl */
+    int64_t priority; /* the deadline for volatile-ttl, the level for LFU, else 0 */
     uint64_t last_use;
 };
 
@@ -54,8 +62,8 @@ static int compare_candidates(const void *a, const void *b)
 {
     const struct candidate *x = a, *y = b;
 
-    if (x->deadline_ms != y->deadline_ms) {
-        return x->deadline_ms < y->deadline_ms ? -1 : 1;
+    if (x->priority != y->priority) {
+        return x->priority < y->priority ? -1 : 1;
     }
     if (x->last_use != y->last_use) {
         return x->last_use < y->last_use ? -1 : 1;
@@ -63,17 +71,22 @@ static int compare_candidates(const void *a, const void *b)
     return kv_slice_compare(kv_record_key(x->record), kv_record_key(y->record));
 }
 
-/* Returns a random number in the i-th of n equal parts of `count`. */
-static uint64_t
-number_in_part(const struct kv_store *store, uint64_t count, uint64_t i, uint64_t n, uint64_t salt)
+/* Returns the first of `run` random neighbours in the i-th of n equal parts of `count`. */
+static uint64_t number_in_part(const struct kv_store *store,
+                               uint64_t count,
+                               uint64_t i,
+                               uint64_t n,
+                               uint64_t run,
+                               uint64_t salt)
 {
     const uint64_t from = count * i / n, to = count * (i + 1) / n;
     const uint64_t seed[] = {(uint64_t)store->revision, store->cache.evictions, i + salt};
 
-    return from + XXH3_64bits(seed, sizeof seed) % (to - from);
+    return from + XXH3_64bits(seed, sizeof seed) % (to - from - run + 1);
 }
 
-/* Draws a key from each of n equal parts of the pool, and keeps those of the cache. */
+/* Draws n keys from equal parts of the pool, and keeps those of the cache. Neighbours are often
+ * used alike, so a sample has runs only if that leaves it as many parts as the least one has. */
 static void draw(const struct kv_machine *machine,
                  const struct kv_cache_scope *scope,
                  const struct kv_cache_pool *pool,
@@ -86,6 +99,11 @@ static void draw(const struct kv_machine *machine,
         pool->kind == KV_POOL_PREFIX && pool->n_cached == pool->count && !store->shards
             ? 0
             : (machine->applied_index << 32) + sample->n_misses;
+    const uint64_t run = kv_cache_is_lfu(&store->cache) &&
+                                 n >= (uint64_t)RUN_KEYS * KV_EVICT_SAMPLES_MIN &&
+                                 pool->count >= 2 * n
+                             ? RUN_KEYS
+                             : 1;
     const struct kv_record *records[KV_TREE_PREFETCH_KEYS];
 
     for (uint64_t i = 0; i < n && sample->n < 2 * (size_t)KV_EVICT_SAMPLES_MAX; i++) {
@@ -97,7 +115,10 @@ static void draw(const struct kv_machine *machine,
             uint64_t numbers[KV_TREE_PREFETCH_KEYS];
 
             for (size_t j = 0; j < n_next; j++) {
-                numbers[j] = number_in_part(store, pool->count, i + j, n, salt);
+                numbers[j] =
+                    number_in_part(
+                        store, pool->count, (i + j) / run, (n + run - 1) / run, run, salt) +
+                    (i + j) % run;
             }
             kv_cache_nth_many(store, scope, pool, numbers, n_next, records);
         }
@@ -112,8 +133,32 @@ static void draw(const struct kv_machine *machine,
                               ? kv_record_life(record).expires_at_ms
                               : INT64_MAX;
         }
-        sample->candidates[sample->n++] =
-            (struct candidate){record, deadline_ms, kv_cache_last_use(&store->cache, record)};
+        sample->candidates[sample->n++] = (struct candidate){
+            record,
+            deadline_ms,
+            kv_cache_is_lfu(&store->cache) ? 2 * (uint64_t)record->mod_revision
+                                           : kv_cache_last_use(&store->cache, record)};
+    }
+}
+
+/* A new key needs time for its first reads, and for their report. */
+static void
+rank_by_frequency(const struct kv_store *store, uint64_t n_cached, struct sample *sample)
+{
+    const struct kv_frequencies *table = &store->cache.frequencies;
+    const int64_t new_after = store->revision - (int64_t)(n_cached / NEW_KEYS_SHARE) - 1;
+    uint64_t hashes[2 * KV_EVICT_SAMPLES_MAX];
+
+    for (size_t i = 0; i < sample->n; i++) {
+        hashes[i] = kv_frequency_hash(kv_record_key(sample->candidates[i].record));
+        kv_frequencies_prefetch(table, hashes[i]);
+    }
+    for (size_t i = 0; i < sample->n; i++) {
+        struct candidate *candidate = &sample->candidates[i];
+
+        candidate->priority = candidate->record->mod_revision > new_after
+                                  ? KV_FREQUENCY_LEVEL_MAX + 1
+                                  : kv_frequencies_level(table, hashes[i]);
     }
 }
 
@@ -141,6 +186,8 @@ static size_t take_sample(const struct kv_machine *machine,
                           size_t n,
                           struct sample *sample)
 {
+    const bool is_lfu = kv_cache_is_lfu(&machine->store.cache);
+    const size_t per_key = is_lfu ? LFU_SAMPLES_PER_KEY : KV_EVICT_SAMPLES_PER_KEY;
     struct kv_cache_pools pools;
     bool is_whole = true;
 
@@ -153,8 +200,11 @@ static size_t take_sample(const struct kv_machine *machine,
         draw(machine, scope, pool, n_draws, sample);
         is_whole = is_whole && n_draws == pool->count;
     }
-    n = is_whole ? sample->n
-                 : (sample->n + KV_EVICT_SAMPLES_PER_KEY - 1) / KV_EVICT_SAMPLES_PER_KEY;
+    if (is_lfu) {
+        KV_REACHED("evicted-by-frequency");
+        rank_by_frequency(&machine->store, pools.n_cached, sample);
+    }
+    n = is_whole ? sample->n : (sample->n + per_key - 1) / per_key;
     choose_first(sample, n);
     return n;
 }
@@ -180,6 +230,24 @@ evict_key(struct kv_machine *machine, const struct candidate *victim, struct dem
     demand->amount -= freed < demand->amount ? freed : demand->amount;
 }
 
+/* Returns the least size, or under LFU about what the demand needs of keys with the mean weight. */
+static size_t sample_size(const struct kv_machine *machine, const struct demand *demand)
+{
+    const uint64_t n_keys = kv_tree_count(&machine->store.tree);
+    size_t n = KV_EVICT_SAMPLES_MIN;
+
+    if (kv_cache_is_lfu(&machine->store.cache) && n_keys > 0) {
+        const uint64_t n_victims =
+            demand->amount /
+            (demand->unit == QUOTA_KEYS ? 1 : 1 + kv_machine_live_bytes(machine) / n_keys);
+
+        while (n < KV_EVICT_SAMPLES_MAX && 2 * n <= n_victims * LFU_SAMPLES_PER_KEY) {
+            n *= 2;
+        }
+    }
+    return n;
+}
+
 /* Evicts at most machine->evictions_left keys, and none that the running command has written.
  * Returns whether that was enough. */
 static bool evict(struct kv_machine *machine, struct demand demand)
@@ -187,7 +255,7 @@ static bool evict(struct kv_machine *machine, struct demand demand)
     struct kv_store *store = &machine->store;
     struct sample sample;
     const struct candidate *candidates = sample.candidates;
-    size_t n_samples = KV_EVICT_SAMPLES_MIN;
+    size_t n_samples = sample_size(machine, &demand);
 
     sample.n_misses = 0;
     while (demand.amount > 0 && machine->evictions_left > 0) {
@@ -207,7 +275,9 @@ static bool evict(struct kv_machine *machine, struct demand demand)
         kv_copies_rewind(&store->copies, mark);
         machine->evictions_left -=
             kv_min_u64(machine->evictions_left, (sample.n_misses - n_misses) / MISSES_PER_EVICTION);
-        if (n_samples < KV_EVICT_SAMPLES_MAX) {
+        if (i > 0 && kv_cache_is_lfu(&store->cache)) {
+            n_samples = sample_size(machine, &demand);
+        } else if (n_samples < KV_EVICT_SAMPLES_MAX) {
             n_samples *= 2;
         } else if (i == 0) {
             break;

@@ -171,8 +171,10 @@ uint64_t kv_machine_state_hash(const struct kv_machine *machine)
 KV_INLINE void kv_machine_count_revision(struct kv_machine *machine)
 {
     if (machine->store.changed) {
-        if (kv_tree_count(&machine->store.cache.uses) > 0) {
-            kv_cache_forget_changed(&machine->store);
+        if (kv_cache_has_uses(&machine->store.cache)) {
+            const struct kv_cache_scope scope = kv_machine_cache_scope(machine);
+
+            kv_cache_count_changes(&machine->store, &scope);
         }
         if (machine->store.past.deleted_bytes > KV_MASS_DELETION_BYTES) {
             kv_retention_hold_deletion(machine);

@@ -11,7 +11,7 @@
 #include "common/status.h"
 #include "proto/keyspace.h"
 #include "proto/kv.pb-c.h"
-#include "server/machine/store/cache.h"
+#include "server/machine/store/cache/reads.h"
 #include "server/machine/store/cover.h"
 #include "server/machine/store/deletions.h"
 #include "server/machine/store/history.h"

@@ -598,6 +598,7 @@ kv_node_read_short(struct kv_node *node, struct kv_op *op, kv_machine_reply_fn f
 void kv_node_read_long(struct kv_node *node, struct kv_op *op)
 {
     KV_REACHED("long-read");
+    kv_machine_note_long_read(node->machine, op->request, !op->is_long);
     /* Its copy for the worker takes about as long as its decoding did. */
     op->skips_turn = !op->render && op->bytes.size > KV_MIB;
     op->times.began = 0;

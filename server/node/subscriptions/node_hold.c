@@ -220,7 +220,7 @@ void kv_hold_turn(struct kv_node *node)
     bool looks;
 
     kv_hold_note_reads(node);
-    if (!kv_machine_wants_holds(node->machine) || !kv_node_may_report(node, &node->reads.report)) {
+    if (!kv_machine_wants_holds(node->machine) || !kv_node_may_report(node, &node->hold_report)) {
         return;
     }
     now_ms = kv_node_now_ns(node) / 1000000;
@@ -239,5 +239,5 @@ void kv_hold_turn(struct kv_node *node)
     KV_REACHED("history-held");
     request.command_case = KV__REQUEST__COMMAND_HISTORY_HOLD;
     request.history_hold = &hold;
-    (void)kv_node_report(node, &node->reads.report, &request);
+    (void)kv_node_report(node, &node->hold_report, &request);
 }

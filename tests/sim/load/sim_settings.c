@@ -2,6 +2,7 @@
 #include "tests/sim/world/sim.h"
 
 #include "common/assert.h"
+#include "proto/eviction.h"
 #include "tests/sim/world/sim_leases.h"
 
 #include <string.h>
@@ -36,6 +37,11 @@ enum {
     TIGHT_FROM = 3, /* first commands of each client make it so */
     NARROWED = 12   /* so many bits less; one of so many, when it is not to be tight */
 };
+
+/* No key here is of a Redis client, so a policy only tells how the keys of the prefix are chosen.
+ */
+static const uint64_t policies[] = {
+    KV_EVICTION_ALLKEYS_LFU, KV_EVICTION_VOLATILE_LFU, KV_EVICTION_ALLKEYS_LRU, KV_EVICTION_NONE};
 
 static uint64_t throw(struct sim * sim, uint64_t below)
 {
@@ -112,6 +118,9 @@ void sim_settings_draft(struct sim *sim,
         /* A node here has no memory limit, so the leader soon takes this one back. */
         if (set->value % 8 == 1) {
             set->name = (char *)(uintptr_t) "memory-room";
+        } else if (sim->profile.cache_prefix && set->value % 3 == 2) {
+            set->name = (char *)(uintptr_t) "maxmemory-policy";
+            set->value = policies[throw(sim, sizeof policies / sizeof *policies)];
         }
         break;
     case SIM_SETTING_NO_DATA_LIMIT:

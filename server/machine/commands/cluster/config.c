@@ -105,6 +105,12 @@ int kv_run_config_set(struct kv_machine *machine,
         kv_settings_change(&machine->settings, setting, command->value, !command->at_bootstrap);
         kv_retention_follow_setting(machine);
     }
+    /* Reads of keys that now enter the cache were not recorded. */
+    if (before->eviction_policy != machine->settings.eviction_policy ||
+        !kv_slice_equal(kv_settings_cache_prefix(before),
+                        kv_settings_cache_prefix(&machine->settings))) {
+        kv_cache_restart_idle_times(&machine->store.cache);
+    }
     KV_ANSWER(answer, CONFIG_SET, config_set, config_set);
     return 0;
 }

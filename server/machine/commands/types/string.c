@@ -413,6 +413,9 @@ int kv_run_put(struct kv_machine *machine, const Kv__Request *request, struct kv
         status = check_condition(machine, put, record, answer);
     }
     if (status != 0) {
+        if (record) {
+            kv_cache_note_read(&machine->store, record);
+        }
         return with_missing(machine, status, KV__MISSING__MISSING_KEY, answer);
     }
     if (life.expires_at_ms == KV_END_PASSED) {

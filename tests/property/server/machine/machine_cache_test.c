@@ -416,6 +416,7 @@ static void run_seed(uint64_t seed)
 
     open_rig(seed);
     open_cache(8000);
+    ASK(OK, "config_set { name: 'maxmemory-policy' value: %u }", (unsigned)(seed % 3));
     put_keys("d/", 0, 10);
     machine_rig_copy(&rig.rig, &twin);
     twin.is_still = true;
@@ -445,7 +446,7 @@ static void run_seed(uint64_t seed)
 static void all_nodes_evict_alike(void **state)
 {
     (void)state;
-    kv_test_each_seed(4, run_seed);
+    kv_test_each_seed(6, run_seed);
 }
 
 int main(void)

@@ -1,6 +1,6 @@
 /* What gives way in a full store, and what never does: spare messages and protected keys. */
 #include "server/machine/machine.h"
-#include "server/machine/store/cache.h"
+#include "server/machine/store/cache/cache.h"
 #include "tests/support/c/machine/access_rig.h"
 #include "tests/support/c/seeds.h"
 

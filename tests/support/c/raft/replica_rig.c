@@ -218,6 +218,11 @@ static uint64_t state_bytes(void *arg)
     return ((const struct replica_rig *)arg)->state_bytes;
 }
 
+static bool state_is_full_cache(void *arg)
+{
+    return ((const struct replica_rig *)arg)->is_full_cache;
+}
+
 static uint64_t state_load_ns(void *arg)
 {
     return ((const struct replica_rig *)arg)->load_ns;
@@ -318,6 +323,7 @@ static const struct kv_replica_ops replica_ops = {
         {
             .bytes = state_bytes,
             .load_ns = state_load_ns,
+            .is_full_cache = state_is_full_cache,
             .snapshot_open = snapshot_open,
             .snapshot_read = snapshot_read,
             .snapshot_close = snapshot_close,

@@ -52,6 +52,7 @@ struct replica_rig {
     uint64_t cpu_ns;
     uint64_t state_bytes; /* these two as the state reports them */
     uint64_t load_ns;
+    bool is_full_cache;
     uint64_t fails_at; /* the owner cannot apply this entry; 0: it can do all */
     struct replica_rig_message sent[REPLICA_RIG_MESSAGES_MAX];
     size_t n_sent;

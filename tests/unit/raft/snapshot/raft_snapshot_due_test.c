@@ -93,6 +93,22 @@ static void an_idle_process_waits_for_half_of_the_state(void **state)
     kv_budget_note_idle(false);
 }
 
+static void a_full_cache_may_replay_longer(void **state)
+{
+    (void)state;
+    rig.is_full_cache = true;
+    assert_in_range(entries_until_snapshot(1000, 10, 10 * MS), 700, 705);
+}
+
+static void a_full_cache_waits_for_all_of_the_state(void **state)
+{
+    (void)state;
+    reopen_with(64 * KV_KIB);
+    rig.state_bytes = 4 * KV_MIB;
+    rig.is_full_cache = true;
+    assert_int_equal(entries_until_snapshot(80, 64 * KV_KIB, 10 * US), 64);
+}
+
 int main(void)
 {
 #define CASE(name) cmocka_unit_test_setup_teardown(name, open_follower, close_healthy_replica)
@@ -104,6 +120,8 @@ int main(void)
         CASE(less_log_does_not_ask_for_a_shorter_replay),
         CASE(a_cheap_log_waits_for_its_bytes),
         CASE(an_idle_process_waits_for_half_of_the_state),
+        CASE(a_full_cache_may_replay_longer),
+        CASE(a_full_cache_waits_for_all_of_the_state),
     };
 #undef CASE
 

@@ -131,6 +131,68 @@ static void reads_wait_for_no_disk_and_are_reported_once(void **state)
     assert_int_equal(ASK(leader, "cache_use { keys: 'c/first' }"), KV__CODE__INVALID);
 }
 
+static uint64_t idle_ms(unsigned node, const char *key)
+{
+    struct cluster_request *sent =
+        submit(node, request_of("range { range { start: '%s' } with_use: 1 }", key));
+    uint64_t ms;
+
+    assert_int_equal(cluster_await(cluster, sent, 6000), 0);
+    ms = sent->reply->range->use->idle_ms;
+    cluster_request_free(sent);
+    return ms;
+}
+
+/* Returns the leader. The keys c/first and c/unread have then been idle for a minute. */
+static unsigned start_idle(void)
+{
+    const unsigned leader = start(0);
+
+    assert_int_equal(ASK(leader, "config_set { name: 'maxmemory-policy' value: 1 }"), 0);
+    assert_int_equal(ASK(leader, "put { key: 'c/unread' }"), 0);
+    cluster_run_ms(cluster, 60000);
+    assert_in_range(idle_ms(leader, "c/first"), 58000, 60000);
+    return leader;
+}
+
+/* Without writes, a follower has no entry that tells it the time. */
+static void stale_reads_of_a_follower_end_the_idle_time(void **state)
+{
+    const unsigned leader = start_idle(), follower = leader % 3 + 1;
+
+    (void)state;
+    for (unsigned i = 0; i < 30; i++) {
+        assert_int_equal(ASK(follower, "serializable: 1 get { key: 'c/first' }"), 0);
+        assert_int_equal(idle_ms(follower, "c/first"), 0);
+        cluster_run_ms(cluster, 300);
+        assert_in_range(idle_ms(leader, "c/first"), 0, 310);
+    }
+    cluster_run_ms(cluster, 10000);
+    assert_in_range(idle_ms(leader, "c/first"), 9000, 10400);
+    assert_in_range(idle_ms(follower, "c/unread"), 77000, 80000);
+}
+
+static void a_read_that_no_report_brings_restarts_all_idle_times(void **state)
+{
+    const unsigned leader = start_idle(), follower = leader % 3 + 1;
+
+    (void)state;
+    cluster_isolate(cluster, follower, true);
+    assert_int_equal(ASK(follower, "serializable: 1 get { key: 'c/first' }"), 0);
+    cluster_run_ms(cluster, 12000);
+    cluster_isolate(cluster, follower, false);
+    cluster_run_ms(cluster, 3000);
+    assert_in_range(idle_ms(leader, "c/first"), 0, 15000);
+
+    cluster_run_ms(cluster, 60000);
+    assert_int_equal(ASK(follower, "serializable: 1 get { key: 'c/unread' }"), 0);
+    assert_int_equal(ASK(follower, "serializable: 1 get { key: 'c/first' }"), 0);
+    cluster_crash(cluster, follower);
+    cluster_start(cluster, follower);
+    cluster_run_ms(cluster, 5000);
+    assert_in_range(idle_ms(leader, "c/first"), 1, 5000);
+}
+
 static void a_new_cluster_has_the_new_settings(void **state)
 {
     const unsigned leader = start(0);
@@ -171,6 +233,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(reads_on_each_node_keep_their_keys, tear_down),
         cmocka_unit_test_teardown(reads_wait_for_no_disk_and_are_reported_once, tear_down),
+        cmocka_unit_test_teardown(stale_reads_of_a_follower_end_the_idle_time, tear_down),
+        cmocka_unit_test_teardown(a_read_that_no_report_brings_restarts_all_idle_times, tear_down),
         cmocka_unit_test_teardown(a_new_cluster_has_the_new_settings, tear_down),
         cmocka_unit_test_teardown(an_upgraded_cluster_has_no_cache, tear_down),
     };

@@ -1,8 +1,10 @@
-#include "server/machine/store/cache.h"
+#include "server/machine/store/cache/cache.h"
 
 #include "common/assert.h"
 #include "common/fiber.h"
 #include "common/inline.h"
+#include "common/math/min_max.h"
+#include "common/math/xxh3.h"
 #include "proto/keyspace.h"
 #include "server/machine/store/bounds.h"
 #include "server/machine/store/deadlines.h"
@@ -12,23 +14,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { SEEN_BITS = 13, KNOWN_BITS = 19 };
-_Static_assert(1 << SEEN_BITS >= 2 * KV_CACHE_USES_MAX, "a search finds a free slot soon");
-
-/* The last use of a record, as a search of the tree has found it. */
-struct known_use {
-    uint32_t tag;      /* of the record's hash */
-    uint32_t revision; /* its low bits */
-};
-
-struct kv_cache_reads {
-    size_t n, bytes;
-    /* The set of the noted records, by their hashes. */
-    uint64_t seen[1 << SEEN_BITS];
-    ProtobufCBinaryData keys[KV_CACHE_USES_MAX];
-    uint8_t memory[KV_CACHE_USES_BYTES_MAX];
-    struct known_use known[1 << KNOWN_BITS]; /* by the same hashes */
-};
+/* Reads of a key are reported at most once in this delay, so at most 10,000 a second for their
+ * time. These change only with a version of the machine. */
+enum { IDLE_DELAY_MS_MIN = 1000, KEYS_PER_IDLE_DELAY_MS = 10 };
 
 void kv_cache_init(struct kv_cache *cache, struct kv_slabs *slabs, struct kv_copies *copies)
 {
@@ -40,10 +28,11 @@ void kv_cache_deinit(struct kv_cache *cache)
 {
     kv_tree_deinit(&cache->uses);
     kv_protected_deinit(&cache->protected);
+    kv_frequencies_clear(&cache->frequencies);
     free(cache->reads);
 }
 
-/* ---------------------------------------------------------------- the state */
+/* ---------------------------------------------------------------- the keys */
 
 uint64_t kv_cache_count(const struct kv_store *store, struct kv_slice prefix, uint64_t *ret_first)
 {
@@ -266,6 +255,8 @@ void kv_cache_find_pools(const struct kv_store *store,
     }
 }
 
+/* ---------------------------------------------------------------- the uses */
+
 uint64_t kv_cache_last_use(const struct kv_cache *cache, const struct kv_record *record)
 {
     const struct kv_record *use = kv_tree_find(&cache->uses, kv_record_key(record));
@@ -275,44 +266,119 @@ uint64_t kv_cache_last_use(const struct kv_cache *cache, const struct kv_record 
                                                             : 2 * (uint64_t)record->mod_revision;
 }
 
+/* A use without a time has no value. */
+static int64_t time_of_use(const struct kv_record *use)
+{
+    return use && use->value_size > 0 ? (int64_t)kv_get_u64(kv_record_value(use).data) : 0;
+}
+
+static uint64_t hash_of_use(const struct kv_record *use)
+{
+    return kv_record_name_hash(use) * (2 * (uint64_t)time_of_use(use) + 1);
+}
+
+struct kv_cache_use kv_cache_find_use(const struct kv_cache *cache, const struct kv_record *record)
+{
+    const struct kv_record *use = kv_tree_find(&cache->uses, kv_record_key(record));
+    const int64_t changed_ms = kv_idle_marks_find(&cache->idle_marks, record->mod_revision);
+
+    return (struct kv_cache_use){
+        use && use->mod_revision > record->mod_revision ? use->mod_revision : record->mod_revision,
+        time_of_use(use) > changed_ms ? time_of_use(use) : changed_ms};
+}
+
+int64_t kv_cache_idle_delay_ms(const struct kv_store *store)
+{
+    return (int64_t)kv_max_u64(IDLE_DELAY_MS_MIN,
+                               kv_tree_count(&store->tree) / KEYS_PER_IDLE_DELAY_MS);
+}
+
 static void retire_use(struct kv_cache *cache, struct kv_record *use)
 {
     if (use) {
-        cache->uses_hash -= kv_record_name_hash(use);
+        cache->uses_hash -= hash_of_use(use);
         kv_tree_retire_record(&cache->uses, use);
     }
 }
 
-void kv_cache_use(struct kv_cache *cache, struct kv_slice key, int64_t revision)
+void kv_cache_use(struct kv_cache *cache, struct kv_slice key, struct kv_cache_use use)
 {
-    struct kv_record *use = kv_record_new(cache->uses.slabs, key, 0);
+    struct kv_record *record = kv_record_new(cache->uses.slabs, key, use.idle_from_ms ? 8 : 0);
+    struct kv_record *former;
 
-    use->mod_revision = revision;
-    cache->uses_hash += kv_record_name_hash(use);
-    retire_use(cache, kv_tree_put(&cache->uses, use));
+    record->mod_revision = use.revision;
+    former = kv_tree_put(&cache->uses, record);
+    /* Other nodes rely on the former time, which a longer delay can have made the later one. */
+    if (use.idle_from_ms != 0) {
+        kv_put_u64(record->bytes + key.size,
+                   kv_max_u64((uint64_t)use.idle_from_ms, (uint64_t)time_of_use(former)));
+    }
+    cache->uses_hash += hash_of_use(record);
+    retire_use(cache, former);
 }
 
-void kv_cache_forget_changed(struct kv_store *store)
+/* The revision draws whether the change raises the level. */
+static void count_change(struct kv_frequencies *table, const struct kv_record *change)
+{
+    const uint64_t seed[] = {kv_frequency_hash(kv_record_key(change)),
+                             (uint64_t)change->mod_revision};
+    const uint64_t step = kv_frequency_step(kv_frequencies_level(table, seed[0]));
+
+    if (step == 1 || kv_xxh3_seeded(seed, sizeof seed, 0) % step == 0) {
+        kv_frequencies_raise(table, seed[0]);
+    }
+}
+
+void kv_cache_count_changes(struct kv_store *store, const struct kv_cache_scope *scope)
 {
     struct kv_cache *cache = &store->cache;
     const uint64_t end = kv_history_end_sequence(&store->history);
 
-    for (uint64_t n = 1; n <= store->history.n_events && kv_tree_count(&cache->uses) > 0; n++) {
+    for (uint64_t n = 1; n <= store->history.n_events && kv_cache_has_uses(cache); n++) {
         const struct kv_record *change = kv_history_peek(&store->history, end - n);
 
         if (change->mod_revision <= store->revision) {
             return;
         }
-        if (!change->is_element) {
+        if (change->is_element) {
+            continue;
+        }
+        if (kv_tree_count(&cache->uses) > 0) {
             retire_use(cache, kv_tree_remove(&cache->uses, kv_record_key(change)));
         }
+        if (kv_cache_is_lfu(cache) && !change->tombstone && kv_cache_has(scope, change)) {
+            count_change(&cache->frequencies, change);
+        }
+    }
+}
+
+void kv_cache_follow_policy(struct kv_store *store,
+                            const struct kv_cache_scope *scope,
+                            int64_t now_ms)
+{
+    struct kv_cache *cache = &store->cache;
+    struct kv_cache_pools pools;
+
+    if (kv_eviction_is_lfu(scope->policy)) {
+        kv_cache_find_pools(store, scope, &pools);
+        kv_frequencies_resize(&cache->frequencies, pools.n_cached);
+        return;
+    }
+    if (kv_cache_is_lfu(cache)) {
+        kv_frequencies_clear(&cache->frequencies);
+    }
+    if (scope->policy != KV_EVICTION_NONE) {
+        kv_idle_marks_add(
+            &cache->idle_marks,
+            (struct kv_idle_mark){store->revision, now_ms + kv_cache_idle_delay_ms(store)});
     }
 }
 
 uint64_t kv_cache_hash(const struct kv_cache *cache)
 {
     return cache->uses_hash + cache->evictions * UINT64_C(0x9e3779b97f4a7c15) +
-           cache->protected.hash;
+           cache->protected.hash + kv_idle_marks_hash(&cache->idle_marks) +
+           kv_frequencies_state_hash(&cache->frequencies);
 }
 
 void kv_cache_check_invariants(const struct kv_store *store)
@@ -337,103 +403,9 @@ void kv_cache_check_invariants(const struct kv_store *store)
 
         KV_ASSERT(record && record->mod_revision <= use->mod_revision);
         KV_ASSERT(use->mod_revision <= store->revision);
-        hash += kv_record_name_hash(use);
+        hash += hash_of_use(use);
     }
     KV_ASSERT(hash == store->cache.uses_hash);
-}
-
-/* ---------------------------------------------------------------- the reads of this node */
-
-/* A key that was used within the newest eighth of the cache's span is far from eviction. The span
- * is a revision for each key, or less if the evicted keys show that revisions write many keys. */
-KV_APART int64_t kv_cache_stale_age(struct kv_store *store, const struct kv_cache_scope *scope)
-{
-    struct kv_cache *cache = &store->cache;
-
-    if (cache->stale_age_revision != store->revision) {
-        struct kv_cache_pools pools;
-        int64_t keys;
-        const int64_t survived = store->revision - cache->evicted_use;
-
-        kv_cache_find_pools(store, scope, &pools);
-        keys = (int64_t)pools.n_cached;
-        cache->stale_age = 1 + (survived < keys ? survived : keys) / KV_EVICT_SAMPLES_PER_KEY;
-        cache->stale_age_revision = store->revision;
-    }
-    return cache->stale_age;
-}
-
-/* Saves most reads the search of the tree. */
-static bool
-is_stale(struct kv_store *store, const struct kv_record *record, uint64_t hash, int64_t stale_age)
-{
-    struct known_use *known = &store->cache.reads->known[hash >> (64 - KNOWN_BITS)];
-    int64_t used;
-
-    if (known->tag == (uint32_t)hash && (uint32_t)store->revision - known->revision < stale_age) {
-        return false;
-    }
-    used = (int64_t)(kv_cache_last_use(&store->cache, record) / 2);
-    *known = (struct known_use){(uint32_t)hash, (uint32_t)used};
-    return store->revision - used >= stale_age;
-}
-
-/* Returns the slot of the record, or the free one that it would get. */
-static uint64_t *find_seen(struct kv_cache_reads *reads, uint64_t hash)
-{
-    size_t at = hash >> (64 - SEEN_BITS);
-
-    while (reads->seen[at] != 0 && reads->seen[at] != hash) {
-        at = (at + 1) % (1 << SEEN_BITS);
-    }
-    return &reads->seen[at];
-}
-
-KV_INLINE void kv_cache_note_read(struct kv_store *store, const struct kv_record *record)
-{
-    struct kv_cache *cache = &store->cache;
-    const struct kv_slice key = kv_record_key(record);
-    struct kv_cache_reads *reads = cache->reads;
-    int64_t stale_age;
-    uint64_t *seen, hash;
-
-    if (!kv_cache_has(&cache->read_scope, record) ||
-        (reads &&
-         (reads->n == KV_CACHE_USES_MAX || key.size > KV_CACHE_USES_BYTES_MAX - reads->bytes))) {
-        return;
-    }
-    stale_age = kv_cache_stale_age(store, &cache->read_scope);
-    if (store->revision - record->mod_revision < stale_age) {
-        return;
-    }
-    if (!reads) {
-        reads = cache->reads = calloc(1, sizeof *reads);
-    }
-    hash = kv_record_name_hash(record) | 1;
-    seen = reads ? find_seen(reads, hash) : NULL;
-    if (!seen || *seen != 0 || !is_stale(store, record, hash, stale_age)) {
-        return;
-    }
-    *seen = hash;
-    memcpy(reads->memory + reads->bytes, key.data, key.size);
-    reads->keys[reads->n++] = (ProtobufCBinaryData){key.size, reads->memory + reads->bytes};
-    reads->bytes += key.size;
-}
-
-bool kv_cache_has_reads(const struct kv_cache *cache)
-{
-    return cache->reads && cache->reads->n > 0;
-}
-
-void kv_cache_take_reads(struct kv_cache *cache, Kv__CacheUse *ret_report)
-{
-    struct kv_cache_reads *reads = cache->reads;
-
-    kv__cache_use__init(ret_report);
-    if (reads) {
-        ret_report->keys = reads->keys;
-        ret_report->n_keys = reads->n;
-        reads->n = reads->bytes = 0;
-        memset(reads->seen, 0, sizeof reads->seen);
-    }
+    KV_ASSERT(kv_frequencies_are_sound(&store->cache.frequencies));
+    KV_ASSERT(kv_idle_marks_are_sound(&store->cache.idle_marks));
 }

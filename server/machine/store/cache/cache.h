@@ -1,12 +1,14 @@
-/* When the keys of the cache were last used (docs/internals/eviction.md).
+/* Which keys are a cache, and how they were used (docs/internals/eviction.md).
  *
- * The last use of a key is its last change, or a later read that the log has reported. These uses
- * are part of the state. The reads of this node that wait for a report are not. Core thread. */
+ * A *use* of a key is a change, or a read that the log has reported. The LFU policies count the
+ * uses. Otherwise the last one is kept. Both are part of the state. Core thread. */
 #ifndef KV_MACHINE_CACHE_H
 #define KV_MACHINE_CACHE_H
 
 #include "proto/eviction.h"
 #include "proto/kv.pb-c.h"
+#include "server/machine/store/cache/frequencies.h"
+#include "server/machine/store/cache/idle_marks.h"
 #include "server/machine/store/protect/prefixes.h"
 #include "server/machine/store/tree/tree.h"
 
@@ -32,9 +34,14 @@ struct kv_cache_pools {
     uint64_t n_cached;
 };
 
+struct kv_cache_use {
+    int64_t revision;
+    int64_t idle_from_ms; /* cluster time; no read of the key is later, unless it has a note */
+};
+
 struct kv_cache {
-    /* A record without a value for each key that was read after its last change. Its mod_revision
-     * is the revision at which the log reported the read. */
+    /* A record for each key that was read after its last change. Its mod_revision is the revision
+     * at which the log reported the read. Its value is idle_from_ms, or empty. */
     struct kv_tree uses;
     uint64_t uses_hash;
     uint64_t evictions;
@@ -49,12 +56,18 @@ struct kv_cache {
     int64_t evicted_use;              /* revision of the last use of the last evicted key */
     int64_t stale_age;                /* kv_cache_stale_age() ... */
     int64_t stale_age_revision;       /* ... as of this revision */
+    size_t n_earlier_notes;           /* than those of the running command */
+    int64_t now_ms;                   /* the cluster time of this node's reads */
+    bool has_all_reads;               /* no note is lost (reads.h) */
+
+    /* Of the state again. */
+    struct kv_frequencies frequencies; /* has pages under an LFU policy */
+    struct kv_idle_marks idle_marks;   /* has marks under another policy */
 };
 
 void kv_cache_init(struct kv_cache *cache, struct kv_slabs *slabs, struct kv_copies *copies);
 void kv_cache_deinit(struct kv_cache *cache);
 
-/* --- the state --- */
 static inline bool kv_cache_exists(const struct kv_cache_scope *scope)
 {
     return scope->prefix.size > 0 || scope->policy != KV_EVICTION_NONE;
@@ -96,23 +109,34 @@ void kv_cache_unprotect(struct kv_store *store, struct kv_slice prefix);
 uint64_t kv_cache_count(const struct kv_store *store, struct kv_slice prefix, uint64_t *ret_first);
 /* Returns twice the revision of a live key's last use, plus 1 if that was a read. */
 uint64_t kv_cache_last_use(const struct kv_cache *cache, const struct kv_record *record);
-/* Records that a live key was read at a revision, which is not before its last use. */
-void kv_cache_use(struct kv_cache *cache, struct kv_slice key, int64_t revision);
-/* Removes the uses of the keys that the next revision has changed, before it is counted. */
-void kv_cache_forget_changed(struct kv_store *store);
+/* Returns the last use of a live key. Its time is INT64_MAX if none is recorded. */
+struct kv_cache_use kv_cache_find_use(const struct kv_cache *cache, const struct kv_record *record);
+/* Returns how long after a use a key becomes idle. */
+int64_t kv_cache_idle_delay_ms(const struct kv_store *store);
+/* Records a read of a live key. The revision is not before its last use. The time may be 0. */
+void kv_cache_use(struct kv_cache *cache, struct kv_slice key, struct kv_cache_use use);
+static inline bool kv_cache_is_lfu(const struct kv_cache *cache)
+{
+    return cache->frequencies.n_pages > 0;
+}
+static inline bool kv_cache_has_uses(const struct kv_cache *cache)
+{
+    return kv_tree_count(&cache->uses) > 0 || kv_cache_is_lfu(cache);
+}
+/* Takes the changes of the next revision as uses, before that revision is counted. */
+void kv_cache_count_changes(struct kv_store *store, const struct kv_cache_scope *scope);
+/* Runs after each entry. Keeps the frequencies or the idle marks, as the policy needs them. */
+void kv_cache_follow_policy(struct kv_store *store,
+                            const struct kv_cache_scope *scope,
+                            int64_t now_ms);
+/* Makes all keys count as used by the running entry. */
+static inline void kv_cache_restart_idle_times(struct kv_cache *cache)
+{
+    cache->idle_marks.n = 0;
+}
 /* Returns the part of the state hash; 0 while no key was used, evicted or protected. */
 uint64_t kv_cache_hash(const struct kv_cache *cache);
-/* Asserts M19. */
+/* Asserts M19, M21 and M22. */
 void kv_cache_check_invariants(const struct kv_store *store);
-
-/* --- the reads of this node --- */
-/* Returns after how many revisions another read of a key is worth a report; at least 1. */
-int64_t kv_cache_stale_age(struct kv_store *store, const struct kv_cache_scope *scope);
-/* Notes a read of a live key, if it is in read_scope and its last use is stale. The note is
- * dropped when a report is full, and without memory. */
-void kv_cache_note_read(struct kv_store *store, const struct kv_record *record);
-bool kv_cache_has_reads(const struct kv_cache *cache);
-/* Gives the noted keys, and starts a new report. They are borrowed until the next command. */
-void kv_cache_take_reads(struct kv_cache *cache, Kv__CacheUse *ret_report);
 
 #endif
