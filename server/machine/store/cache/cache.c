@@ -17,6 +17,8 @@
 /* Reads of a key are reported at most once in this delay, so at most 10,000 a second for their
  * time. These change only with a version of the machine. */
 enum { IDLE_DELAY_MS_MIN = 1000, KEYS_PER_IDLE_DELAY_MS = 10 };
+/* The table of frequencies has room for one more key for so much data. Likewise. */
+enum { BYTES_PER_SPARE_KEY = 1024 };
 
 void kv_cache_init(struct kv_cache *cache, struct kv_slabs *slabs, struct kv_copies *copies)
 {
@@ -361,7 +363,10 @@ void kv_cache_follow_policy(struct kv_store *store,
 
     if (kv_eviction_is_lfu(scope->policy)) {
         kv_cache_find_pools(store, scope, &pools);
-        kv_frequencies_resize(&cache->frequencies, pools.n_cached);
+        /* Beside large values, more memory of evicted keys costs little. */
+        kv_frequencies_resize(
+            &cache->frequencies,
+            pools.n_cached + kv_min_u64(pools.n_cached, store->data_bytes / BYTES_PER_SPARE_KEY));
         return;
     }
     if (kv_cache_is_lfu(cache)) {
