@@ -98,6 +98,9 @@ KV_INLINE bool kv_machine_execute(struct kv_machine *machine,
         machine->answering = request->session;
         answered = kv_execute_stamped(machine, request, fn, arg);
         machine->answering = NULL;
+        if (!answered && fn) {
+            kv_cache_note_named_keys(machine, request);
+        }
     } else {
         kv_machine_write(machine, request, fn, arg);
     }

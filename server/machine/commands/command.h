@@ -221,6 +221,8 @@ int kv_check_quotas(struct kv_machine *machine,
 /* The reads between these two calls count as uses, if the cache needs them. */
 void kv_cache_begin_command(struct kv_machine *machine, const Kv__Request *request);
 void kv_cache_end_command(struct kv_machine *machine);
+/* Notes each key that a request names, for one that does not run between those calls. */
+void kv_cache_note_named_keys(struct kv_machine *machine, const Kv__Request *request);
 void kv_cache_end_entry(struct kv_machine *machine);
 /* Returns the answer to Range.with_use, or NULL. */
 Kv__KeyUse *kv_cache_describe_use(struct kv_machine *machine, const Kv__Range *range);

@@ -441,6 +441,7 @@ int kv_run_restore(struct kv_machine *machine, const Kv__Request *request, struc
     int status;
 
     if (command->if_absent && is_present) {
+        kv_cache_note_read(&machine->store, kv_store_get(&machine->store, key));
         return kv_error_set(&answer->refusal.error, KV_EXISTS, "the key exists");
     }
     status = find_end(machine, command, answer, &end_ms);

@@ -173,6 +173,7 @@ int kv_run_expire(struct kv_machine *machine, const Kv__Request *request, struct
     const struct kv_record *record = kv_store_get(&machine->store, kv_slice_of_proto(command->key));
     struct kv_life life = kv_record_life(record);
     struct kv_string string;
+    bool wanted, has_changed;
     int status;
 
     if (!record) {
@@ -188,12 +189,13 @@ int kv_run_expire(struct kv_machine *machine, const Kv__Request *request, struct
     if (command->return_value && kv_answer_string(machine, &string, answer) != 0) {
         return KV_TOO_LARGE;
     }
+    wanted = is_wanted(machine, command, kv_record_life(record), &life);
+    has_changed = wanted && change_life(machine, record, &life);
     /* For Redis a condition that holds is a success, also if the key has this deadline already. */
     kv_answer_done(answer,
-                   is_wanted(machine, command, kv_record_life(record), &life) &&
-                       (change_life(machine, record, &life) ||
-                        (command->if_ending && machine->store.writer == KV_WRITER_REDIS)));
-    if (command->return_value && !answer->result.done.done) {
+                   has_changed ||
+                       (wanted && command->if_ending && machine->store.writer == KV_WRITER_REDIS));
+    if (!has_changed) {
         kv_cache_note_read(&machine->store, record);
     }
     if (command->return_value) {
@@ -216,6 +218,9 @@ int kv_run_persist(struct kv_machine *machine, const Kv__Request *request, struc
     life.expires_at_ms = 0;
     life.lease_id = 0;
     kv_answer_done(answer, change_life(machine, record, &life));
+    if (!answer->result.done.done) {
+        kv_cache_note_read(&machine->store, record);
+    }
     KV_ANSWER(answer, PERSIST, persist, done);
     return 0;
 }

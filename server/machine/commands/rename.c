@@ -109,6 +109,7 @@ static int find_source(struct kv_machine *machine,
     }
     kv_cache_note_read(&machine->store, record);
     if (if_absent && kv_store_get(&machine->store, to)) {
+        kv_cache_note_read(&machine->store, kv_store_get(&machine->store, to));
         return kv_error_set(&answer->refusal.error, KV_EXISTS, "the new name exists");
     }
     *ret_record = record;

@@ -51,21 +51,47 @@ def test_redis_cli_finds_the_hot_keys_at_another_node(cluster, client):
     assert re.findall(r'counter: \d+\s+keyname: "?(\w+)', found)[:2] == ["hot", "warm"]
 
 
-def test_a_clean_up_deletes_the_idle_keys_and_no_others(cluster, client):
-    names = [f"key:{i}" for i in range(3000)]
+USES = {
+    "read": "GET read",
+    "locked": "SET locked 2 NX",
+    "kept": "PERSIST kept",
+    "renewed": "EXPIRE renewed 999 XX",
+    "taken": "MSETNX new 1 taken 1",
+    "target": "COPY read target",
+    "source": "SUNIONSTORE union source",
+    "stream": "XREAD BLOCK 1 STREAMS stream $",
+}
+
+
+def test_a_clean_up_finds_the_idle_keys_and_no_others(cluster, client):
+    def idle_times(client, keys):
+        batch = client.pipeline(transaction=False)
+        for key in keys:
+            batch.object("idletime", key)
+        return dict(zip(keys, batch.execute()))
+
+    # Short names that follow their revisions, and enough keys for a long read.
+    short, many = [str(i) for i in range(100, 200)], [f"key:{i}" for i in range(2000)]
     assert client.config_set("maxmemory-policy", "allkeys-lru")
-    assert client.mset(dict.fromkeys(["idle", "read", "locked", *names], 1))
-    assert client.sadd("source", "member")
+    assert all(client.set(key, 1) for key in short)
+    assert client.mset(dict.fromkeys(["idle", *USES.keys() - {"source", "stream"}, *many], 1))
+    assert client.xadd("stream", {"a": 1}) and client.sadd("source", "member")
     wait_until(lambda: client.object("idletime", "source") >= 2, "the keys become idle")
     # As in Redis, these are no uses.
     assert client.type("idle") and client.ttl("idle") and client.object("encoding", "idle")
-    assert client.get("read") and not client.set("locked", 2, nx=True)
-    assert client.sunionstore("target", ["source"]) and all(client.mget(names))
-    used = ["read", "locked", "source", "target", names[0], names[-1]]
-    assert [client.object("idletime", key) <= 1 for key in ["idle", *used]] == [False] + [True] * 6
+    assert client.get("read") and client.object("idletime", "read") == 0
+    for command in USES.values():
+        client.execute_command(*command.split())
+    assert all(map(client.get, short)) and all(client.mget(many))
     with connect(cluster.leader()) as other:
-        wait_until(lambda: other.object("idletime", names[-1]) < other.object("idletime", "idle"),
-                   "the reads are reported")
+        def are_used():
+            times = idle_times(other, ["idle", *USES, *short, *many])
+            return times.pop("idle") >= max(times.values()) + 2
+
+        wait_until(are_used, "the reads are reported")
+    # A long read may use any key through its patterns.
+    assert client.rpush("list", *range(3000)) and client.sort("list", get="weight:*")
+    assert client.object("idletime", "idle") <= 1
 
 
 def test_items_of_memcached_follow_the_policy(cluster, client):

@@ -199,6 +199,38 @@ static int note_named_key(void *arg, const struct kv_need *need)
     return ++named->n > KV_CACHE_USES_MAX;
 }
 
+void kv_cache_note_named_keys(struct kv_machine *machine, const Kv__Request *request)
+{
+    struct kv_cache *cache = &machine->store.cache;
+    struct named_keys named = {.store = &machine->store};
+
+    if (records_all_reads(cache)) {
+        cache->now_ms =
+            (int64_t)kv_max_u64((uint64_t)cache->now_ms, (uint64_t)kv_present_ms(machine));
+        cache->read_scope = kv_machine_cache_scope(machine);
+        cache->has_all_reads &= kv_command_needs(request, note_named_key, &named) == 0;
+        cache->read_scope = (struct kv_cache_scope){0};
+    }
+}
+
+/* The depth of transactions is validated. */
+static bool may_read_unnamed_keys(const Kv__Request *request)
+{
+    bool may = request->command_case == KV__REQUEST__COMMAND_SCRIPT ||
+               (request->command_case == KV__REQUEST__COMMAND_SORT &&
+                (request->sort->by.len > 0 || request->sort->n_get > 0));
+
+    if (request->command_case == KV__REQUEST__COMMAND_TXN) {
+        for (size_t i = 0; i < request->txn->n_then && !may; i++) {
+            may = may_read_unnamed_keys(request->txn->then[i]);
+        }
+        for (size_t i = 0; i < request->txn->n_otherwise && !may; i++) {
+            may = may_read_unnamed_keys(request->txn->otherwise[i]);
+        }
+    }
+    return may;
+}
+
 void kv_machine_note_long_read(struct kv_machine *machine,
                                const Kv__Request *request,
                                bool had_trial)
@@ -206,12 +238,11 @@ void kv_machine_note_long_read(struct kv_machine *machine,
     struct kv_cache *cache = &machine->store.cache;
 
     /* LFU would count the keys of the trial twice. */
-    if (cache->idle_marks.n > 0 || (kv_cache_is_lfu(cache) && !had_trial)) {
-        cache->read_scope = kv_machine_cache_scope(machine);
-        cache->has_all_reads &=
-            kv_command_needs(request, note_named_key, &(struct named_keys){&machine->store, 0}) ==
-            0;
-        cache->read_scope = (struct kv_cache_scope){0};
+    if (!kv_cache_is_lfu(cache) || !had_trial) {
+        kv_cache_note_named_keys(machine, request);
+    }
+    if (cache->idle_marks.n > 0 && may_read_unnamed_keys(request)) {
+        cache->has_all_reads = false;
     }
 }
 

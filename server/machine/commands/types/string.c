@@ -413,9 +413,7 @@ int kv_run_put(struct kv_machine *machine, const Kv__Request *request, struct kv
         status = check_condition(machine, put, record, answer);
     }
     if (status != 0) {
-        if (record) {
-            kv_cache_note_read(&machine->store, record);
-        }
+        kv_cache_note_read(&machine->store, record);
         return with_missing(machine, status, KV__MISSING__MISSING_KEY, answer);
     }
     if (life.expires_at_ms == KV_END_PASSED) {
@@ -759,8 +757,12 @@ int kv_run_put_many(struct kv_machine *machine,
     int status = kv_machine_work(machine, command->n_pairs, answer);
 
     for (size_t i = 0; command->if_absent && i < command->n_pairs && status == 0; i++) {
+        const struct kv_record *record;
+
         kv_fiber_step();
-        if (kv_store_get(&machine->store, kv_slice_of_proto(command->pairs[i]->key))) {
+        record = kv_store_get(&machine->store, kv_slice_of_proto(command->pairs[i]->key));
+        if (record) {
+            kv_cache_note_read(&machine->store, record);
             status =
                 kv_error_set(&answer->refusal.error, KV_EXISTS, "key %zu of the command exists", i);
         }

@@ -17,7 +17,7 @@ typedef uint64_t note_set_t[1 << SET_BITS];
 
 /* The last use of a record, as a search of the tree of uses has found it. */
 struct known_use {
-    uint32_t tag;      /* of the record's hash, and of the first idle mark */
+    uint32_t tag;      /* of the key's hash, its last change, and the first idle mark */
     uint32_t revision; /* its low bits */
     uint32_t idle_from_s;
 };
@@ -35,7 +35,7 @@ struct kv_cache_reads {
     struct note notes[KV_CACHE_USES_MAX];
     ProtobufCBinaryData keys[KV_CACHE_USES_MAX];
     uint8_t memory[KV_CACHE_USES_BYTES_MAX];
-    struct known_use known[1 << KNOWN_BITS]; /* by the hashes of records; LFU touches none */
+    struct known_use known[1 << KNOWN_BITS]; /* by the hashes of keys; LFU touches none */
 };
 
 /* ---------------------------------------------------------------- the notes */
@@ -189,7 +189,7 @@ static void note_use(struct kv_store *store, const struct kv_record *record)
     if (is_new && !has_times) {
         return;
     }
-    hash = kv_record_name_hash(record);
+    hash = kv_frequency_hash(kv_record_key(record));
     horizon = has_times ? horizon_ms(store, hash) : -1;
     if (is_new && kv_idle_marks_find(&cache->idle_marks, record->mod_revision) > horizon) {
         return;
@@ -200,7 +200,8 @@ static void note_use(struct kv_store *store, const struct kv_record *record)
     }
     /* Saves most reads the search of the tree. */
     known = &reads->known[hash >> (64 - KNOWN_BITS)];
-    tag = (uint32_t)hash + (has_times ? (uint32_t)cache->idle_marks.all[0].idle_from_ms : 0);
+    tag = (uint32_t)hash + (uint32_t)record->mod_revision * UINT32_C(0x9e3779b1) +
+          (has_times ? (uint32_t)cache->idle_marks.all[0].idle_from_ms : 0);
     if (known->tag == tag && (uint32_t)store->revision - known->revision < stale_age &&
         1000 * (int64_t)known->idle_from_s > horizon) {
         return;
@@ -218,7 +219,7 @@ static void note_use(struct kv_store *store, const struct kv_record *record)
 
 KV_INLINE void kv_cache_note_read(struct kv_store *store, const struct kv_record *record)
 {
-    if (!kv_cache_has(&store->cache.read_scope, record)) {
+    if (!record || !kv_cache_has(&store->cache.read_scope, record)) {
         return;
     }
     if (kv_cache_is_lfu(&store->cache)) {
@@ -231,7 +232,7 @@ KV_INLINE void kv_cache_note_read(struct kv_store *store, const struct kv_record
 bool kv_cache_may_lack_read(const struct kv_cache *cache, const struct kv_record *record)
 {
     return !cache->has_all_reads || (cache->reads && cache->reads->has_sent_loss) ||
-           level_of_notes(cache->reads, kv_record_name_hash(record)) != 0;
+           level_of_notes(cache->reads, kv_frequency_hash(kv_record_key(record))) != 0;
 }
 
 /* ---------------------------------------------------------------- reports */

@@ -18,7 +18,8 @@
 
 /* Returns after how many revisions another read of a key is worth a report; at least 1. */
 int64_t kv_cache_stale_age(struct kv_store *store, const struct kv_cache_scope *scope);
-/* Notes a read of a live key, if it is in read_scope and the state should learn of it. */
+/* Notes a read of a live key, if it is in read_scope and the state should learn of it. Takes
+ * NULL. */
 void kv_cache_note_read(struct kv_store *store, const struct kv_record *record);
 size_t kv_cache_count_notes(const struct kv_cache *cache);
 /* Drops those of the notes from `first` on whose keys the running command has changed. */
