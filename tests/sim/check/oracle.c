@@ -547,6 +547,7 @@ static void on_read(void *arg, Kv__Reply *reply)
                             request->range->permitted_only;
     const char *objection = is_partial ? NULL : ranges_objection(oracle->machine, request, reply);
 
+    ranges_adopt_uses(reply, expected->call);
     if (objection) {
         checkers_fail(oracle->checkers,
                       "%s at entry %" PRIu64 ": %s",

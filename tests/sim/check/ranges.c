@@ -355,3 +355,28 @@ bool ranges_explain_stream(struct kv_machine *machine,
            (range->at_revision != 0 && machine->store.shards &&
             is_right_without_fence(machine, call, range));
 }
+
+static void adopt_uses(Kv__Reply *reply, const Kv__Reply *told)
+{
+    if (reply->result_case != told->result_case) {
+        return;
+    }
+    if (reply->result_case == KV__REPLY__RESULT_RANGE && reply->range->use && told->range->use) {
+        reply->range->use->idle_ms = told->range->use->idle_ms;
+        reply->range->use->frequency = told->range->use->frequency;
+    } else if (reply->result_case == KV__REPLY__RESULT_TXN) {
+        for (size_t i = 0; i < reply->txn->n_replies && i < told->txn->n_replies; i++) {
+            adopt_uses(reply->txn->replies[i], told->txn->replies[i]);
+        }
+    }
+}
+
+void ranges_adopt_uses(Kv__Reply *reply, const struct history_call *call)
+{
+    Kv__Reply *told = kv__reply__unpack(NULL, call->reply.size, call->reply.data);
+
+    if (told) {
+        adopt_uses(reply, told);
+        kv__reply__free_unpacked(told, NULL);
+    }
+}

@@ -28,5 +28,8 @@ struct truth;
  * wrong, or NULL. `salt` chooses the events. */
 const char *
 ranges_archive_objection(struct kv_machine *machine, const struct truth *truth, uint64_t salt);
+/* Copies the figures of Range.with_use from the call's reply. Outside the log they include the
+ * reads that its node has not reported yet. */
+void ranges_adopt_uses(Kv__Reply *reply, const struct history_call *call);
 
 #endif
