@@ -15,7 +15,7 @@ from ports import free_ports
 from resp import Resp, ask, encode
 
 sys.path.append(str(ROOT / "tests" / "bench"))
-pages, rig = map(importlib.import_module, ("pages", "rig"))
+pages, rig = map(importlib.import_module, ("report.pages", "rig"))
 
 
 def test_each_part_gives_its_table(tmp_path):
