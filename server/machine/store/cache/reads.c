@@ -29,7 +29,9 @@ struct note {
 
 struct kv_cache_reads {
     size_t n, bytes;
-    bool has_sent, has_sent_loss;
+    bool has_sent;      /* the last report has not ended */
+    bool has_sent_loss; /* it has is_incomplete */
+    int64_t sent_ms;    /* the cluster time when it was made */
     uint64_t random;
     note_set_t waiting, sent;
     struct note notes[KV_CACHE_USES_MAX];
@@ -229,10 +231,17 @@ KV_INLINE void kv_cache_note_read(struct kv_store *store, const struct kv_record
     }
 }
 
+/* A follower can learn that its report has ended before it applies that entry. */
 bool kv_cache_may_lack_read(const struct kv_cache *cache, const struct kv_record *record)
 {
-    return !cache->has_all_reads || (cache->reads && cache->reads->has_sent_loss) ||
-           level_of_notes(cache->reads, kv_frequency_hash(kv_record_key(record))) != 0;
+    const struct kv_cache_reads *reads = cache->reads;
+    const uint64_t hash = kv_frequency_hash(kv_record_key(record));
+
+    if (!cache->has_all_reads || level_of_notes(reads, hash) != 0) {
+        return true;
+    }
+    return reads && (reads->has_sent_loss || level_in(reads->sent, hash) != 0) &&
+           kv_cache_find_use(cache, record).idle_from_ms <= reads->sent_ms;
 }
 
 /* ---------------------------------------------------------------- reports */
@@ -265,6 +274,7 @@ void kv_cache_take_reads(struct kv_cache *cache, Kv__CacheUse *ret_report)
         ret_report->n_keys = reads->n;
         reads->n = reads->bytes = 0;
         reads->has_sent = true;
+        reads->sent_ms = cache->now_ms;
         reads->has_sent_loss = ret_report->is_incomplete;
         memcpy(reads->sent, reads->waiting, sizeof reads->sent);
         memset(reads->waiting, 0, sizeof reads->waiting);
@@ -275,6 +285,6 @@ void kv_cache_end_report(struct kv_cache *cache, bool is_applied)
 {
     cache->has_all_reads &= is_applied;
     if (cache->reads) {
-        cache->reads->has_sent = cache->reads->has_sent_loss = false;
+        cache->reads->has_sent = false;
     }
 }

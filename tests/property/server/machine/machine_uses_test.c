@@ -223,6 +223,23 @@ static void reads_beyond_a_full_report_restart_the_idle_times(void **state)
     assert_in_range(use_of(KV_CACHE_USES_MAX)->idle_ms, 3750, 5000);
 }
 
+/* As on a follower, which gets the leader's reply before the entry. */
+static void a_report_counts_before_it_is_applied(void **state)
+{
+    Kv__CacheUse use;
+
+    (void)state;
+    open_cache(1, KV_MACHINE_VERSION, KV_EVICTION_ALLKEYS_LRU);
+    put_key(0);
+    put_key(1);
+    pass_time(60000);
+    get_key(0);
+    kv_machine_take_cache_reads(MACHINE, &use);
+    kv_machine_end_cache_report(MACHINE, true);
+    assert_int_equal(use_of(0)->idle_ms, 0);
+    assert_in_range(use_of(1)->idle_ms, 58750, 60000);
+}
+
 static void use_key(unsigned key)
 {
     switch (machine_rig_random(&rig.rig, 6)) {
@@ -290,6 +307,7 @@ int main(void)
         cmocka_unit_test_teardown(two_levels_double_the_count, tear_down),
         cmocka_unit_test_teardown(without_a_policy_no_key_is_idle, tear_down),
         cmocka_unit_test_teardown(reads_beyond_a_full_report_restart_the_idle_times, tear_down),
+        cmocka_unit_test_teardown(a_report_counts_before_it_is_applied, tear_down),
         cmocka_unit_test(an_idle_time_never_overstates),
     };
 
