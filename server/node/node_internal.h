@@ -153,7 +153,7 @@ struct kv_trial {
     bool is_by_command; /* each command has its own rows */
 };
 
-/* The cache keys that the node has read, or a hold. One such report at a time is in progress. */
+/* The cache keys that the node has read. One such report at a time is in progress. */
 struct kv_node_reads {
     struct kv_node_report report;
     uint64_t due_ms;        /* of the next one of cache keys, on the node's clock */
@@ -537,8 +537,9 @@ void kv_node_warn_of_size(uint64_t bytes, bool *has_warned);
 void kv_node_memory_report(const struct kv_node *node, struct kv_memory_report *ret_report);
 
 /* --- node_cache.c --- */
-/* Reports the reads of cache keys, if a report is due. Not while the machine is paused. */
+/* Precedes the reads of a turn. Tells the state machine the time, and how the last report ended. */
 void kv_node_cache_begin_turn(struct kv_node *node);
+/* Reports the reads of cache keys, if a report is due. Not while the machine is paused. */
 void kv_node_cache_turn(struct kv_node *node);
 /* Submits the last request again. */
 void kv_node_report_again(struct kv_node *node, struct kv_node_report *report);

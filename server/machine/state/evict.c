@@ -22,9 +22,8 @@ enum {
 /* Under LFU. These change only with a version of the machine. */
 enum {
     LFU_SAMPLES_PER_KEY = 4, /* many keys share the lowest level, so few samples find one */
-    RUN_KEYS =
-        4, /* neighbours in a large sample, which share the misses of the processor's cache */
-    NEW_KEYS_SHARE = 128, /* of the cache: a key is spared until so many revisions have passed */
+    RUN_KEYS = 4,            /* neighbours in a large sample; they share one search of the tree */
+    NEW_KEYS_SHARE = 128,    /* of the cache: a key is spared until so many revisions have passed */
 };
 
 /* Of spare messages after one entry: at least 10 MiB, in about 50 ms. It changes only with a

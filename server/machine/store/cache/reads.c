@@ -29,8 +29,7 @@ struct note {
 
 struct kv_cache_reads {
     size_t n, bytes;
-    bool has_sent;      /* the last report has not ended */
-    bool has_sent_loss; /* it has is_incomplete */
+    bool has_sent_loss; /* the last report has is_incomplete */
     int64_t sent_ms;    /* the cluster time when it was made */
     uint64_t random;
     note_set_t waiting, sent;
@@ -56,13 +55,6 @@ static size_t slot_of(const note_set_t set, uint64_t hash)
 static unsigned level_in(const note_set_t set, uint64_t hash)
 {
     return set[slot_of(set, hash)] & KV_FREQUENCY_LEVEL_MAX;
-}
-
-/* Returns the highest level among the waiting and the sent notes of a hash. */
-static unsigned level_of_notes(const struct kv_cache_reads *reads, uint64_t hash)
-{
-    return (unsigned)kv_max_u64(reads && reads->n > 0 ? level_in(reads->waiting, hash) : 0,
-                                reads && reads->has_sent ? level_in(reads->sent, hash) : 0);
 }
 
 /* False: the report is full. */
@@ -125,8 +117,12 @@ void kv_cache_drop_changed_notes(struct kv_store *store, size_t first)
 
 unsigned kv_cache_noted_level(const struct kv_cache *cache, uint64_t frequency_hash)
 {
-    return (unsigned)kv_max_u64(kv_frequencies_level(&cache->frequencies, frequency_hash),
-                                level_of_notes(cache->reads, frequency_hash));
+    const struct kv_cache_reads *reads = cache->reads;
+    const uint64_t noted = reads ? kv_max_u64(level_in(reads->waiting, frequency_hash),
+                                              level_in(reads->sent, frequency_hash))
+                                 : 0;
+
+    return (unsigned)kv_max_u64(kv_frequencies_level(&cache->frequencies, frequency_hash), noted);
 }
 
 /* The node draws whether a read raises the level, so most reads of frequent keys need no note. */
@@ -231,13 +227,12 @@ KV_INLINE void kv_cache_note_read(struct kv_store *store, const struct kv_record
     }
 }
 
-/* A follower can learn that its report has ended before it applies that entry. */
 bool kv_cache_may_lack_read(const struct kv_cache *cache, const struct kv_record *record)
 {
     const struct kv_cache_reads *reads = cache->reads;
     const uint64_t hash = kv_frequency_hash(kv_record_key(record));
 
-    if (!cache->has_all_reads || level_of_notes(reads, hash) != 0) {
+    if (!cache->has_all_reads || (reads && level_in(reads->waiting, hash) != 0)) {
         return true;
     }
     return reads && (reads->has_sent_loss || level_in(reads->sent, hash) != 0) &&
@@ -273,7 +268,6 @@ void kv_cache_take_reads(struct kv_cache *cache, Kv__CacheUse *ret_report)
         ret_report->keys = reads->keys;
         ret_report->n_keys = reads->n;
         reads->n = reads->bytes = 0;
-        reads->has_sent = true;
         reads->sent_ms = cache->now_ms;
         reads->has_sent_loss = ret_report->is_incomplete;
         memcpy(reads->sent, reads->waiting, sizeof reads->sent);
@@ -284,7 +278,4 @@ void kv_cache_take_reads(struct kv_cache *cache, Kv__CacheUse *ret_report)
 void kv_cache_end_report(struct kv_cache *cache, bool is_applied)
 {
     cache->has_all_reads &= is_applied;
-    if (cache->reads) {
-        cache->reads->has_sent = false;
-    }
 }

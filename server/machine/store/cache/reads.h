@@ -5,12 +5,13 @@
  *
  *   a note is  from                      until
  *   waiting    kv_cache_note_read()      kv_cache_take_reads()
- *   sent       kv_cache_take_reads()     kv_cache_end_report()
+ *   sent       kv_cache_take_reads()     the next report
  *   lost       a full or failed report,  a report with is_incomplete has been sent
  *              or a new state machine
  *
  * While idle times are recorded, each read comes before its key's idle time begins, or has a note
- * in one of these states. */
+ * in one of these states. A sent note outlasts the reply to its report, because a follower can get
+ * that reply before it applies the entry. */
 #ifndef KV_MACHINE_CACHE_READS_H
 #define KV_MACHINE_CACHE_READS_H
 

@@ -238,6 +238,14 @@ static void a_report_counts_before_it_is_applied(void **state)
     kv_machine_end_cache_report(MACHINE, true);
     assert_int_equal(use_of(0)->idle_ms, 0);
     assert_in_range(use_of(1)->idle_ms, 58750, 60000);
+
+    set_policy(KV_EVICTION_ALLKEYS_LFU);
+    for (unsigned i = 0; i < 3; i++) {
+        get_key(1);
+    }
+    kv_machine_take_cache_reads(MACHINE, &use);
+    kv_machine_end_cache_report(MACHINE, true);
+    assert_int_equal(use_of(1)->frequency, 3);
 }
 
 static void use_key(unsigned key)
