@@ -24,9 +24,11 @@ static uint64_t least_log_bytes(const struct kv_snapshots *s)
     return s->options.log_bytes ? s->options.log_bytes : KV_SNAPSHOT_LOG_BYTES;
 }
 
-static bool is_full_cache(const struct kv_snapshots *s)
+/* A tight disk has no room for the longer log of a full cache. */
+static bool may_wait_longer(const struct kv_snapshots *s)
 {
-    return s->options.state->is_full_cache(s->options.state_arg);
+    return s->options.state->is_full_cache(s->options.state_arg) &&
+           s->options.ops->is_roomy(s->options.arg);
 }
 
 static bool is_due_by_bytes(const struct kv_snapshots *s)
@@ -34,7 +36,7 @@ static bool is_due_by_bytes(const struct kv_snapshots *s)
     const uint64_t bytes = s->log_bytes + s->padding_bytes;
 
     return s->log_bytes > 0 && bytes >= least_log_bytes(s) &&
-           bytes >= s->options.state->bytes(s->options.state_arg) / (is_full_cache(s) ? 1 : 2);
+           bytes >= s->options.state->bytes(s->options.state_arg) / (may_wait_longer(s) ? 1 : 2);
 }
 
 /* Is this work worth a snapshot? An operator who allows more log allows a longer replay. */
@@ -43,7 +45,7 @@ static bool is_long_replay(const struct kv_snapshots *s, uint64_t replay_ns)
     const uint64_t least_ms = least_log_bytes(s) * REPLAY_MS / KV_SNAPSHOT_LOG_BYTES;
 
     return replay_ns / 1000000 >= kv_max_u64(least_ms, REPLAY_MS) &&
-           (replay_ns / 1000000 >= CACHE_REPLAY_MS || !is_full_cache(s)) &&
+           (replay_ns / 1000000 >= CACHE_REPLAY_MS || !may_wait_longer(s)) &&
            replay_ns >= s->options.state->load_ns(s->options.state_arg);
 }
 

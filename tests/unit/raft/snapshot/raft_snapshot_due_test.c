@@ -109,6 +109,17 @@ static void a_full_cache_waits_for_all_of_the_state(void **state)
     assert_int_equal(entries_until_snapshot(80, 64 * KV_KIB, 10 * US), 64);
 }
 
+static void a_tight_disk_ends_that_wait(void **state)
+{
+    (void)state;
+    reopen_with(64 * KV_KIB);
+    rig.state_bytes = 4 * KV_MIB;
+    rig.is_full_cache = true;
+    assert_int_equal(entries_until_snapshot(40, 64 * KV_KIB, 10 * US), 0);
+    rig.replica->room = KV_ROOM_TIGHT;
+    assert_int_equal(entries_until_snapshot(1, 10, 10 * US), 1);
+}
+
 int main(void)
 {
 #define CASE(name) cmocka_unit_test_setup_teardown(name, open_follower, close_healthy_replica)
@@ -122,6 +133,7 @@ int main(void)
         CASE(an_idle_process_waits_for_half_of_the_state),
         CASE(a_full_cache_may_replay_longer),
         CASE(a_full_cache_waits_for_all_of_the_state),
+        CASE(a_tight_disk_ends_that_wait),
     };
 #undef CASE
 
