@@ -64,7 +64,7 @@ def test_keys_of_a_full_store_are_answered_or_refused(node):
     with node.redis() as client:
         n, refusal = fill(client, lambda i: (
             "MSET", *(word for k in range(1000) for word in (f"{i}:{k}", "v" * 64))))
-        assert refusal.startswith(b"-OOM") and n > 500
+        assert refusal.startswith(b"-OOM") and n > 500, node.last_words()
         assert client.call("KEYS", "*").startswith((b"*%d\r\n" % (1000 * n), b"-ERR"))
         assert client.call("KEYS", "7:99?").startswith(b"*10\r\n")
 

@@ -24,6 +24,9 @@ enum {
     STEADY_EVENTS = 16, /* a family with fewer has a lower rank */
 };
 
+/* Neighbours in a log mostly have one pattern. One event in so many renews the hint. */
+enum { HINT_EVENTS = 16 };
+
 struct amount {
     uint64_t bytes, n_events;
 };
@@ -127,6 +130,9 @@ sample_log(struct choice *choice, struct kv_store *store, const struct kv_machin
         if (record->mod_revision != revision) {
             end_revision(choice, &last, &element_bytes);
             revision = record->mod_revision;
+        }
+        if (at % HINT_EVENTS == 0 && !record->is_element) {
+            kv_patterns_hint(&store->past.patterns, key);
         }
         if (record->is_element) {
             element_bytes += record->is_short ? kv_archived_cost(record, older) : 0;

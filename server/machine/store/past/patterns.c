@@ -205,6 +205,13 @@ static KV_APART struct kv_pattern *find_and_hint(struct kv_patterns *patterns, s
     return pattern;
 }
 
+void kv_patterns_hint(struct kv_patterns *patterns, struct kv_slice key)
+{
+    if (!find_hinted(patterns, key)) {
+        (void)find_and_hint(patterns, key);
+    }
+}
+
 bool kv_patterns_count(struct kv_patterns *patterns, struct kv_slice key, uint64_t bytes)
 {
     struct kv_pattern *pattern = find_hinted(patterns, key);

@@ -82,6 +82,8 @@ int kv_patterns_copy(const struct kv_patterns *patterns,
 /* --- reading --- */
 /* Tells whether a short event of the key at this revision stays out of the archive. */
 bool kv_patterns_have(const struct kv_patterns *patterns, struct kv_slice key, int64_t revision);
+/* Makes that question cheap for keys like this one. It changes no answer. */
+void kv_patterns_hint(struct kv_patterns *patterns, struct kv_slice key);
 struct kv_patterns_sum kv_patterns_sum(const struct kv_patterns *patterns,
                                        const struct kv_key_span *span);
 
