@@ -142,8 +142,12 @@ int kv_run_history_hold(struct kv_machine *machine,
         return 0;
     }
     if (hold->lasts_ms > 0) {
-        kv_past_hold(
-            store, hold->revision, now_ms, (int64_t)kv_min_u64(hold->lasts_ms, KV_HOLD_WATCHER_MS));
+        const struct kv_lasting_hold lasting = {
+            .until_ms = now_ms + (int64_t)kv_min_u64(hold->lasts_ms, KV_HOLD_WATCHER_MS),
+            .first = hold->revision,
+            .last = hold->revision};
+
+        kv_past_hold(store, lasting, now_ms);
     } else {
         kv_holds_add(&store->past.holds, hold->revision, now_ms, store->history.base_revision);
     }

@@ -51,8 +51,15 @@ void kv_retention_hold_deletion(struct kv_machine *machine)
     struct kv_store *store = &machine->store;
 
     if (store->past.has_classes && kv_machine_has(machine, KV_SINCE_QUIET_HISTORY)) {
+        const int64_t now_ms = machine->cluster_time_ms;
+        /* An operator seldom knows the exact revision, so the hold begins a minute earlier. */
+        const struct kv_lasting_hold hold = {
+            .until_ms = now_ms + KV_HOLD_DELETION_MS,
+            .first = kv_history_revision_before(&store->history, now_ms - KV_HOLD_MINUTE_MS),
+            .last = store->revision};
+
         KV_REACHED("deletion-held");
-        kv_past_hold(store, store->revision, machine->cluster_time_ms, KV_HOLD_DELETION_MS);
+        kv_past_hold(store, hold, now_ms);
     }
 }
 

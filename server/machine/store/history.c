@@ -258,6 +258,16 @@ int64_t kv_history_date_of(const struct kv_machine_history *history, int64_t rev
     return low < history->n_marks ? mark_at(history, low)->unix_ms : history->entry_unix_ms;
 }
 
+int64_t kv_history_revision_before(const struct kv_machine_history *history, int64_t time_ms)
+{
+    size_t n = history->n_marks;
+
+    while (n > 0 && mark_at(history, n - 1)->time_ms >= time_ms) {
+        n--;
+    }
+    return n > 0 ? mark_at(history, n - 1)->revision : history->oldest_revision;
+}
+
 /* Dates need not ascend: the leader's clock may be set back. */
 bool kv_history_mark_by(const struct kv_machine_history *history,
                         int64_t unix_ms,

@@ -87,6 +87,8 @@ void kv_history_add_mark(struct kv_machine_history *history, const struct kv_his
 const struct kv_history_mark *kv_history_first_mark(const struct kv_machine_history *history);
 /* Returns the Unix time of a revision after the oldest one, or 0. */
 int64_t kv_history_date_of(const struct kv_machine_history *history, int64_t revision);
+/* Returns the revision of the newest mark that began before a cluster time, or the oldest one. */
+int64_t kv_history_revision_before(const struct kv_machine_history *history, int64_t time_ms);
 /* Finds the newest mark that ended by a Unix time; the oldest revision counts as one. A mark
  * without a date ended by undated_ms. False: there is none, and *ret_mark is the oldest revision.
  */

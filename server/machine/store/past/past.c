@@ -49,14 +49,12 @@ void kv_past_count_short(struct kv_store *store, const struct kv_record *record)
     }
 }
 
-void kv_past_hold(struct kv_store *store, int64_t revision, int64_t now_ms, int64_t lasts_ms)
+void kv_past_hold(struct kv_store *store, struct kv_lasting_hold hold, int64_t now_ms)
 {
     const int64_t base = store->history.base_revision;
     const int64_t held = kv_holds_lowest(&store->past.holds, now_ms, base);
-    const struct kv_lasting_hold hold = {.until_ms = now_ms + lasts_ms,
-                                         .first = held < revision ? held : revision,
-                                         .last = revision};
 
+    hold.first = held < hold.first ? held : hold.first;
     kv_lasting_holds_add(&store->past.lasting, hold, now_ms, base);
 }
 

@@ -61,7 +61,7 @@ void kv_past_use_patterns(struct kv_store *store);
 /* Counts a new short event of a key. */
 void kv_past_count_short(struct kv_store *store, const struct kv_record *record);
 /* Adds a lasting hold. It also keeps what the plain holds keep now. */
-void kv_past_hold(struct kv_store *store, int64_t revision, int64_t now_ms, int64_t lasts_ms);
+void kv_past_hold(struct kv_store *store, struct kv_lasting_hold hold, int64_t now_ms);
 
 /* Returns the lowest revision at which the span can be read. */
 int64_t kv_past_floor(const struct kv_store *store, const struct kv_key_span *span);

@@ -387,6 +387,26 @@ static void a_mass_deletion_is_held_for_15_minutes(void **state)
     assert_within_budgets();
 }
 
+static void so_is_the_minute_before_it(void **state)
+{
+    int64_t early, recent;
+
+    (void)state;
+    (void)churn("data:%u", 1000000, 2000);
+    (void)churn("cache:%u", 100, CHURN);
+    early = store()->revision;
+    rig.cluster_time_ms += 2 * KV_HOLD_MINUTE_MS;
+    (void)churn("cache:%u", 100, BATCH);
+    rig.cluster_time_ms += 2 * KV_HOLD_MINUTE_MS;
+    recent = churn("cache:%u", 100, BATCH);
+    rig.cluster_time_ms += KV_HOLD_MINUTE_MS / 2;
+    (void)churn("cache:%u", 100, BATCH);
+    rig.cluster_time_ms += 1000;
+    assert_true(is_held(call_delete_prefix(&arena, "data:")));
+    assert_true(has_past("", recent));
+    assert_false(has_past("cache:", early));
+}
+
 static void so_is_one_of_elements(void **state)
 {
     (void)state;
@@ -446,6 +466,7 @@ int main(void)
         TEST(an_upgrade_keeps_what_the_history_still_has),
         TEST(a_protected_range_is_never_busy),
         TEST(a_mass_deletion_is_held_for_15_minutes),
+        TEST(so_is_the_minute_before_it),
         TEST(so_is_one_of_elements),
         TEST(small_deletions_expiry_and_eviction_hold_nothing),
         TEST(a_deletion_that_cannot_be_kept_is_not_archived),
