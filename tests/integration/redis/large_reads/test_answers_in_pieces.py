@@ -200,15 +200,19 @@ def test_readers_that_have_stopped_hold_little_and_delay_nobody(node, client):
 @pytest.mark.skipif(bool(SANITIZE), reason="it needs the memory limit")
 def test_a_view_that_pins_too_much_ends(node, client):
     """The rest of an answer goes to the connection if it fits. Otherwise the connection ends."""
-    value = os.urandom(MIB)
-    ask(client, [("SET", "v", value), ("SETRANGE", "s", 400 * MIB, "x")])
-    with begin(node, "MGET", *["v"] * 20) as small, begin(node, "GET", "s") as large:
-        def overwrite():
+    def overwrite():
+        """Each round has a new small reader. One that takes nothing for 5 s may be closed."""
+        value = os.urandom(MIB)
+        client.call("SET", "v", value)
+        with begin(node, "MGET", *["v"] * 20) as small:
             assert set(ask(client, [("SET", "v", value[::-1])] * 20)) == {OK}
-            return "answer_cut" in node.log.read_text()
+            is_cut = "answer_cut" in node.log.read_text()
+            assert small.read() == b"*20\r\n" + bulk(value) * 20
+        return is_cut
 
+    client.call("SETRANGE", "s", 400 * MIB, "x")
+    with begin(node, "GET", "s") as large:
         wait_until(overwrite, "the large answer is cut")
-        assert small.read() == b"*20\r\n" + bulk(value) * 20
         head, _, rest = read_to_end(large).partition(b"\r\n")
     assert head == b"$%d" % (400 * MIB + 1) and rest == bytes(len(rest)) and len(rest) < 400 * MIB
 
