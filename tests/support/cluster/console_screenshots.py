@@ -1,5 +1,5 @@
 """Makes the pictures of docs/guide/console.md from a cluster under load. The argument is the time
-of the load in seconds; the default is 900."""
+of the load in seconds; the default is 300."""
 
 import contextlib
 import json
@@ -81,7 +81,7 @@ def save(browser, name):
 def photograph(browser, url):
     browser.look(1100, 760, scale=1.5)
     browser.open(url)
-    browser.choose("Last 15 minutes")
+    browser.choose("Last 5 minutes")
     browser.run("document.activeElement.blur()")
     browser.wait_for("#prefixes", "jobs/")
     browser.look(1100, browser.run("return document.documentElement.offsetHeight + 4"), scale=1.5)
@@ -98,7 +98,7 @@ def photograph(browser, url):
     save(browser, "watch")
 
 
-def main(seconds=900):
+def main(seconds=300):
     options = ["--console-edit", "--memory-limit=1GiB"]
     with (tempfile.TemporaryDirectory() as data, Cluster(data, options=options) as cluster,
           Browser() as browser):
