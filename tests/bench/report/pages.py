@@ -11,26 +11,13 @@ import textwrap
 
 import curves
 import rig
+from report import overview
 
 PAGES = [rig.PAGE, rig.ROOT / "README.md", rig.ROOT / "docs/operations/benchmarks.md",
-         rig.ROOT / "docs/operations/sizing.md"]
+         rig.ROOT / "docs/operations/sizing.md", rig.ROOT / "docs/operations/cache.md"]
 POINTS = rig.PAGE.with_suffix(".json")
 MISSING = "@@"
 TABLE = r"(?:^\|.*\n)+"
-REDIS = "Redis", "Valkey"
-# The first table repeats rows of other parts: the part, its row, and the peers' columns.
-OVERVIEW = {
-    "`redis-benchmark`: SET": ("redis", "SET -P 1", REDIS),
-    "`redis-benchmark`: SET, 16 deep": ("redis", "SET -P 16", REDIS),
-    "`redis-benchmark`: RPOP": ("redis", "RPOP -P 1", REDIS),
-    "`redis-benchmark`: GET": ("redis", "GET -P 1", REDIS),
-    "etcd's Go client: put": ("clients", "etcd's Go client: put", ["peer"]),
-    "etcd's Go client: linearizable get": ("clients", "etcd's Go client: get", ["peer"]),
-    "`memcaslap`: nine gets for each set": ("clients", "memcaslap", ["peer"]),
-    "memory under churn, at its peak":
-        ("churn", "sessions: memory at 20,000 commands/s", ["Valkey"]),
-    "memory under churn, at rest afterwards": ("churn", "sessions: memory at rest", ["Valkey"]),
-}
 
 
 def cells(table):
@@ -48,20 +35,9 @@ def figures_of(report):
             for key, cell in row.items()}
 
 
-def overview(reports):
-    """Returns the first table. Of two peers, the faster one counts."""
-    def number(cell):
-        return float(re.match(r"[\d.]+", cell.replace(",", ""))[0])
-
-    rows = []
-    for title, (part, row, peers) in OVERVIEW.items():
-        found = {key[2]: cell for key, cell in figures_of(reports.get(part, "")).items()
-                 if key[1] == row}
-        if found:
-            pair = found["kvd"], max((found[peer] for peer in peers), key=number)
-            rows.append([title, *(cell + "/s" if cell[-1].isdigit() else cell for cell in pair),
-                         f"{number(pair[0]) / number(pair[1]):.2f}"])
-    return rig.table(["load", "kvd", "peer", "kvd / peer"], rows)
+def first_table(reports):
+    return overview.table({key[:3]: cell
+                           for key, cell in figures_of("\n".join(reports.values())).items()})
 
 
 def origin_of(reports):
@@ -77,7 +53,7 @@ def fill(text, reports):
     """Returns the text of a page with the figures and the origin of the reports."""
     def fill_table(found):
         part, table = found.groups()
-        figures = figures_of(overview(reports) if part == "overview" else reports.get(part, ""))
+        figures = figures_of(first_table(reports) if part == "overview" else reports.get(part, ""))
         lines = found[0].splitlines()[:3]
         for row in cells(table):
             title, *keys = row

@@ -10,7 +10,7 @@ import pytest
 from kvcluster import ROOT
 
 sys.path.append(str(ROOT / "tests" / "bench"))
-pages = importlib.import_module("report.pages")
+overview, pages = map(importlib.import_module, ("report.overview", "report.pages"))
 
 REPORT = """Measured at commit 1234abcd.
 
@@ -44,10 +44,25 @@ def test_all_figures_are_of_one_commit():
 
 def test_the_readme_quotes_the_first_table():
     first = re.search(pages.TABLE, (ROOT / "docs/benchmarks.md").read_text(), re.M)[0]
-    assert {key[1] for key in pages.figures_of(first)} == set(pages.OVERVIEW)
+    assert list(dict.fromkeys(key[1] for key in pages.figures_of(first))) == [
+        title for group, rows in overview.GROUPS.items()
+        for title in (group, *(row.title for row in rows))]
     assert first in (ROOT / "README.md").read_text()
     manual = measured("docs/benchmarks.md") | measured("docs/operations/benchmarks.md")
     assert measured("README.md").items() <= manual.items()
+
+
+def test_the_first_table_compares_with_the_best_peer_in_each_direction():
+    report = """| values of 1 KB | hits, % | CPU µs |
+|---|---|---|
+| kvd, LFU | 60.0 | 20.0 |
+| Valkey, LFU | 75.0 | 16.0 |
+| Memcached | 50.0 | 10.0 |
+"""
+    assert [line for line in pages.first_table({"cache": report}).splitlines()[2:]
+            if "**" not in line] == [
+        "| hits, values of 1 KB | higher | 60.0 % | Valkey | 75.0 % | 0.80 |",
+        "| CPU time for a request | lower | 20.0 µs | Memcached | 10.0 µs | 2.00 |"]
 
 
 def test_a_table_takes_its_cells_from_the_report_and_keeps_no_old_one():

@@ -30,6 +30,7 @@ def test_each_part_gives_its_table(tmp_path):
     for system in "kvd", "floor":
         assert float(figures[f"{system}, 100 puts/s", "p50 / limit"].replace(",", "")) > 0
         assert figures[f"{system}, 1 client", "rate"].endswith("/s")
+    assert figures["put", "kvd"].endswith("/s") and figures["get", "kvd"].endswith("/s")
     assert sum(column == "disk writes for each" for _, column in figures) == 5
     assert not list(tmp_path.iterdir())
 
