@@ -198,6 +198,12 @@ def pass_minutes(node, minutes):
     let_age(node)
 
 
+def age_history(node):
+    """A mass deletion holds the minute before it too. This puts all writes so far before that."""
+    pass_minutes(node, 2)
+    busy_cache.send(node, encode("DEL", CACHE_KEYS[0]))  # let_age() has written it
+
+
 def wait_without_watches(node):
     wait_until(lambda: node.ask_status().watches == 0, "the node notices that the watcher has left")
 
@@ -250,6 +256,7 @@ MASS_DELETIONS = {
 def test_a_mass_deletion_can_be_rolled_back_for_15_minutes(node, commands):
     values = [b"%25000d" % i for i in range(len(PAGES))]
     overwrite(node, PAGES, value_bytes=25000)
+    age_history(node)
     busy_cache.send(node, b"".join(encode("SET", *pair) for pair in zip(PAGES, values)))
     revision = revision_of(node)
     busy_cache.send(node, b"".join(encode(*words) for words in commands))
@@ -289,6 +296,7 @@ def delete_table(node):
 @pytest.mark.parametrize("delete", [flush_memcached, delete_table])
 def test_a_deletion_in_small_pieces_is_one_mass_deletion(node, delete):
     overwrite(node, total_bytes=2 * CHURN_BYTES)
+    pass_minutes(node, 2)
     before = delete(node)
     wait_until(lambda: node.ask_status().keys == len(CACHE_KEYS), "all pieces are deleted")
     overwrite(node, total_bytes=2 * CHURN_BYTES)
@@ -320,6 +328,7 @@ def test_the_deleted_elements_of_a_busy_key_can_be_rolled_back(node, kind, delet
     add, remove, read = kind
     busy_cache.send(node, b"".join(encode(*add(i)) + (encode(*remove) if i >= 5000 else b"")
                                    for i in range(50000)))
+    age_history(node)
     revision = revision_of(node)
     with node.redis() as redis:
         before = redis.call(*read)
